@@ -4,6 +4,8 @@
 // contains its time and its identity (docs/api.md, "Exactly once"). Another process can then check them too:
 //
 //    12 hexadecimal digits of the time in ms, 4 of a hash of the identity, and 16 random ones
+//
+// If the write must stay with one cluster, a hash of that cluster's ID replaces the first 8 random digits.
 
 using System.Diagnostics;
 using System.Security.Cryptography;
@@ -14,7 +16,7 @@ namespace Strongroom;
 /// <summary>Identifies one write, so that repeating it has no further effect.</summary>
 public sealed class RequestId
 {
-    private const int TimeDigits = 12, IdentityDigits = 4, RandomDigits = 16;
+    private const int TimeDigits = 12, IdentityDigits = 4, RandomDigits = 16, ClusterDigits = 8;
 
     // The cluster keeps IDs for ten minutes. The margin covers the time in transit, and clock skew.
     private const long WindowMs = 9 * 60_000, ClockAheadMs = 60_000;
@@ -24,8 +26,11 @@ public sealed class RequestId
     private readonly long startMs = NowMs;
     private readonly long leftAtStartMs = WindowMs;
 
-    internal RequestId(string identity) =>
-        text = $"{startMs:x12}{identity}{RandomNumberGenerator.GetHexString(RandomDigits, lowercase: true)}";
+    internal RequestId(string identity, string? clusterId = null)
+    {
+        string cluster = clusterId is null ? "" : Hash(clusterId, ClusterDigits);
+        text = $"{startMs:x12}{identity}{cluster}{RandomNumberGenerator.GetHexString(RandomDigits - cluster.Length, lowercase: true)}";
+    }
 
     private RequestId(string text, long createdMs)
     {
@@ -58,6 +63,10 @@ public sealed class RequestId
     /// <summary>Returns the ID as 32 hexadecimal digits. It is not a secret.</summary>
     public override string ToString() => text;
 
-    internal static string HashIdentity(string identity) =>
-        Convert.ToHexString(SHA256.HashData(Encoding.UTF8.GetBytes(identity)))[..IdentityDigits].ToLowerInvariant();
+    internal bool IsForCluster(string clusterId) => text.Substring(TimeDigits + IdentityDigits, ClusterDigits) == Hash(clusterId, ClusterDigits);
+
+    internal static string HashIdentity(string identity) => Hash(identity, IdentityDigits);
+
+    private static string Hash(string input, int digits) =>
+        Convert.ToHexString(SHA256.HashData(Encoding.UTF8.GetBytes(input)))[..digits].ToLowerInvariant();
 }

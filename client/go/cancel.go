@@ -116,5 +116,6 @@ func wasCanceled(err error) bool {
 // next returns the ID with which a repeat continues if w was canceled. All repeats of w derive the same one.
 func (w write) next() write {
 	digest := sha256.Sum256([]byte(w.id))
-	return write{hex.EncodeToString(digest[:16]), w.created}
+	w.id = hex.EncodeToString(digest[:16])
+	return w
 }

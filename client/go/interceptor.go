@@ -51,7 +51,8 @@ func (e *OutcomeUnknownError) Unwrap() error { return e.ctxError }
 func (e *OutcomeUnknownError) CanRepeat() bool { return e.write.isRecognized() }
 
 // Repeat returns a context for making the same call again. That returns the original response, or the write takes
-// effect now. Use the context for that one call only.
+// effect now. Use the context for that one call only. After a takeover, only a write of records, leases, locks, or
+// blobs can be repeated. The outcome of any other stays unknown.
 func Repeat(ctx context.Context, unknown *OutcomeUnknownError) context.Context {
 	return context.WithValue(ctx, repeatKey{}, unknown)
 }
@@ -67,11 +68,18 @@ func idempotent(ctx context.Context) context.Context {
 type write struct {
 	id      string // empty: the server does not support request IDs
 	created time.Time
+
+	staysInCluster bool   // once it may have taken effect, no other cluster may get it
+	cluster        uint64 // with staysInCluster, the one that its attempts name
+	isLeftBehind   bool   // the client uses another cluster
 }
+
+var errLeftBehind = errors.New("the write was sent to another cluster, and this one may have its effect without its request ID; " +
+	"check the state before you make the call again")
 
 // The monotonic clock stops while the machine is suspended, and the wall clock can jump backward, so both count.
 func (w write) isRecognized() bool {
-	return w.id != "" && time.Since(w.created) < repeatWindow && time.Since(w.created.Round(0)) < repeatWindow
+	return w.id != "" && !w.isLeftBehind && time.Since(w.created) < repeatWindow && time.Since(w.created.Round(0)) < repeatWindow
 }
 
 // Interceptor retries writes on any node until their context ends, and each takes effect once. It does not retry on
@@ -168,16 +176,23 @@ func (i *Interceptor) unary(ctx context.Context, method string, request, reply a
 		return &OutcomeUnknownError{earlier.Cause, earlier.write, ctx.Err()}
 	} else if isRepeat {
 		w = earlier.write
+		// A new client must first find its cluster, or it could not compare that with the write's.
+		if w.cluster != 0 && i.cluster.id.Load() == 0 {
+			if err := i.probe(ctx, conn); err != nil {
+				return &OutcomeUnknownError{err, w, ctx.Err()}
+			}
+		}
 	} else if w, err = i.newWrite(ctx, conn); err != nil {
 		return err
 	}
+	w.staysInCluster = !mayContinueAfterTakeover(request)
 	err = i.write(ctx, conn, send, w, isRepeat)
 	for isRepeat && wasCanceled(err) {
 		w = w.next()
 		err = i.write(ctx, conn, send, w, true)
 	}
 	if unknown, ok := err.(*OutcomeUnknownError); ok && ctx.Err() != nil && unknown.CanRepeat() {
-		i.cancel(ctx, w, method, request, conn, invoke, options, end)
+		i.cancel(ctx, unknown.write, method, request, conn, invoke, options, end)
 		end = func() {}
 	}
 	return err
@@ -194,7 +209,7 @@ func (i *Interceptor) newWrite(ctx context.Context, conn *grpc.ClientConn) (writ
 	}
 	var id [16]byte
 	rand.Read(id[:])
-	return write{hex.EncodeToString(id[:]), time.Now()}, nil
+	return write{id: hex.EncodeToString(id[:]), created: time.Now()}, nil
 }
 
 // probe finds out whether the server is Strongroom. The call passes through clientv3's interceptor, which logs in
@@ -224,6 +239,16 @@ func (i *Interceptor) write(ctx context.Context, conn *grpc.ClientConn, send fun
 	err := i.retry(withMetadata(ctx, "strongroom-request-id", w.id), func(attempt context.Context) error {
 		if isUnknown && !w.isRecognized() {
 			return errors.New("the cluster may have discarded the request ID")
+		}
+		if w.staysInCluster {
+			if current := i.cluster.id.Load(); !isUnknown {
+				w.cluster = current
+			} else if current != w.cluster {
+				w.isLeftBehind = true
+				return errLeftBehind
+			}
+			// The client may move before the attempt is sent. The new cluster then rejects it.
+			attempt = context.WithValue(attempt, clusterKey{}, w.cluster)
 		}
 		attempt, cancel := context.WithDeadline(attempt, w.created.Add(repeatWindow))
 		defer cancel()
@@ -351,6 +376,17 @@ func isWrite(method string, request any) bool {
 	}
 	return method == methodErasureErase || method == methodErasureCancel || method == methodPolicyHold ||
 		method == methodPolicyReleaseHold || method == methodPolicySetRetention
+}
+
+// mayContinueAfterTakeover reports whether a takeover keeps the effect of a write only together with its request ID.
+// It merges other changes from the backups without their IDs, so a retry at the new cluster would apply those twice
+// (decision 0420). Locks and the publication of a blob use these requests too.
+func mayContinueAfterTakeover(request any) bool {
+	switch request.(type) {
+	case *pb.PutRequest, *pb.DeleteRangeRequest, *pb.TxnRequest, *pb.LeaseGrantRequest, *pb.LeaseRevokeRequest:
+		return true
+	}
+	return false
 }
 
 func txnWrites(txn *pb.TxnRequest) bool {

@@ -61,9 +61,15 @@ type binding struct {
 	left       broadcast // fires when the client finds a successor
 }
 
+// clusterKey has the ID of the cluster that an attempt must name, even if the client has left that.
+type clusterKey struct{}
+
 // context returns ctx for an attempt, and the ID of the cluster that it names, or 0.
 func (b *binding) context(ctx context.Context) (context.Context, uint64) {
-	id := b.id.Load()
+	id, isFixed := ctx.Value(clusterKey{}).(uint64)
+	if !isFixed {
+		id = b.id.Load()
+	}
 	if id != 0 {
 		ctx = metadata.AppendToOutgoingContext(ctx, "strongroom-cluster-id", strconv.FormatUint(id, 10))
 	}

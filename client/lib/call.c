@@ -232,6 +232,22 @@ void call_park(struct call *call, struct sr_list *list, uint64_t wake_ms, call_s
     }
 }
 
+/* Whether a takeover keeps the effect of this method only together with its request ID. It merges
+ * other changes from the backups without their IDs, so a retry would apply those twice (decision
+ * 0420). Locks and the publication of a blob use these methods too. */
+static bool may_continue_after_takeover(const char *path)
+{
+    static const enum sr_method_id methods[] = {SR_METHOD_KV_PUT, SR_METHOD_KV_TXN,
+                                                SR_METHOD_KV_DELETE_RANGE, SR_METHOD_LEASE_GRANT,
+                                                SR_METHOD_LEASE_REVOKE};
+    for (size_t i = 0; i < sizeof(methods) / sizeof(methods[0]); i++) {
+        if (strcmp(path, sr_method(methods[i])->path) == 0) {
+            return true;
+        }
+    }
+    return false;
+}
+
 /* Returns the buffer for the @size bytes of the request, or NULL if the call has failed. */
 static uint8_t *enqueue(struct call *call, const char *path,
                         const ProtobufCMessageDescriptor *response_type, unsigned traits,
@@ -240,6 +256,9 @@ static uint8_t *enqueue(struct call *call, const char *path,
     if ((traits & CALL_HAS_ID) != 0 && (call->flags & STRONGROOM_REPEATABLE) != 0 &&
         !call->is_repeat) {
         traits = (traits & ~(unsigned)CALL_HAS_ID) | CALL_REPEATABLE;
+    }
+    if ((traits & CALL_CHANGES) != 0 && !may_continue_after_takeover(path)) {
+        traits |= CALL_ONE_CLUSTER;
     }
     call->is_repeat &= (traits & CALL_HAS_ID) != 0;
     if (!activate(call, CALL_QUEUED, then)) {

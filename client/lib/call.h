@@ -51,6 +51,7 @@ enum call_trait {
     CALL_PAGED = 1 << 12,    /* a Range whose response the server limits by bytes */
     CALL_CANCELS = 1 << 13,  /* it cancels its request ID, and is not executed */
     CALL_RETAINED = 1 << 14, /* a Range that may read retained history below the compact revision */
+    CALL_ONE_CLUSTER = 1 << 15, /* once it may have taken effect, no other cluster may get it */
 
     CALL_READ = CALL_REPEATABLE | CALL_NEEDS_LEADER,
     CALL_WRITE = CALL_CHANGES | CALL_HAS_ID | CALL_TO_LEADER | CALL_NEEDS_LEADER,
@@ -118,7 +119,8 @@ struct call {
     bool outcome_unknown;     /* an attempt may have taken effect */
     bool is_broken;           /* a stream failed with a transient error */
     int64_t id_created_ms;
-    const uint8_t *tag; /* 16 bytes that identify a write whose repeat differs; or NULL */
+    uint32_t cluster_mark; /* the low bits of the ID of the cluster that may have applied it */
+    const uint8_t *tag;    /* 16 bytes that identify a write whose repeat differs; or NULL */
     struct attempt attempt;
     struct sr_buf *input; /* receives the response: `response_buf`, unless it is a stream */
     void (*on_data)(struct call *call, size_t size); /* of a stream; it may drop the call */

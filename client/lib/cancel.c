@@ -30,6 +30,7 @@ static void cancel_request_id(const struct call *write)
     call->generation = write->generation;
     call->result.request_id = write->result.request_id;
     call->id_created_ms = write->id_created_ms;
+    call->cluster_mark = write->cluster_mark;
     call->is_repeat = true;
     call->order = ++client->last_order;
     sr_list_append(&client->cancellations, &call->cancel_link);

@@ -17,6 +17,9 @@ void request_id_make(struct call *call)
     uint8_t *bytes = call->result.request_id.bytes;
     sr_put_u64(bytes, client_clock_ms(CLOCK_REALTIME) << 16 | client->credentials.subject_hash);
     sr_put_u64(bytes + 8, client->next_id++);
+    if (call_has(call, CALL_ONE_CLUSTER)) {
+        sr_put_u32(bytes + 8, call->cluster_mark);
+    }
     call->id_created_ms = (int64_t)client->now_ms;
 }
 
@@ -25,6 +28,7 @@ void request_id_reuse(struct call *call, const struct strongroom_request_id *id)
     int64_t age_ms =
         (int64_t)client_clock_ms(CLOCK_REALTIME) - (int64_t)(sr_get_u64(id->bytes) >> 16);
     call->result.request_id = *id;
+    call->cluster_mark = sr_get_u32(id->bytes + 8);
     call->id_created_ms =
         (int64_t)call->client->now_ms - (age_ms < -CLOCK_AHEAD_MS ? DEDUP_WINDOW_MS : age_ms);
     call->is_repeat = true;
@@ -42,4 +46,11 @@ bool request_id_is_deduplicated(const struct call *call)
            (uint16_t)sr_get_u64(call->result.request_id.bytes) ==
                client->credentials.subject_hash &&
            (int64_t)client->now_ms - call->id_created_ms < DEDUP_WINDOW_MS;
+}
+
+bool request_id_is_for_other_cluster(const struct call *call)
+{
+    uint64_t id = call->client->cluster_id;
+    return call->outcome_unknown && call_has(call, CALL_ONE_CLUSTER) && id != 0 &&
+           call->cluster_mark != (uint32_t)id;
 }

@@ -106,7 +106,10 @@ void result_explain(struct call *call)
     result->endpoint = call->url;
     expose_error(call);
     result->hint = result->hint != NULL ? result->hint : codes[result->code].hint;
-    if (result->code == STRONGROOM_OUTCOME_UNKNOWN && request_id_is_deduplicated(call)) {
+    if (result->code == STRONGROOM_OUTCOME_UNKNOWN && call_has(call, CALL_HAS_ID) &&
+        request_id_is_for_other_cluster(call)) {
+        result->hint = "read the current state, and make a new call if the change is missing";
+    } else if (result->code == STRONGROOM_OUTCOME_UNKNOWN && request_id_is_deduplicated(call)) {
         result->hint =
             call->is_canceled
                 ? "repeat the call with its request ID within nine minutes to learn the outcome"

@@ -196,8 +196,19 @@ static bool have_all_failed(const struct strongroom *client)
     return true;
 }
 
+/* The result keeps its request ID. Without one, Python would take a repeat for a new write. */
+static void fail_for_other_cluster(struct call *call)
+{
+    call_fail(call, STRONGROOM_OUTCOME_UNKNOWN,
+              "the write was sent to another cluster, and this one may have its effect without its "
+              "request ID; check the state before you make the call again");
+}
+
 static void send_to(struct endpoint *endpoint, struct call *call)
 {
+    if (!call->outcome_unknown) {
+        call->cluster_mark = (uint32_t)call->client->cluster_id;
+    }
     if (endpoint->node.is_etcd) {
         request_id_clear(call);
     } else if (call_has(call, CALL_HAS_ID) && !call->outcome_unknown) {
@@ -232,6 +243,9 @@ void routing_send(struct strongroom *client)
         bool needs_token = client->login.is_awaited && !call_has(call, CALL_URGENT);
         bool may_be_replaced = client->replacement.suspected_ms != 0 && !call_has(call, CALL_LOGIN);
         bool may_be_fenced = call->fence != NULL && client->replacement.lock_checks > 0;
+        /* A new client cannot tell yet whether a repeat is for its cluster. */
+        bool needs_cluster =
+            client->cluster_id == 0 && call->outcome_unknown && call_has(call, CALL_ONE_CLUSTER);
         if (client->replacement.is_replaced && !call_has(call, CALL_LOGIN)) {
             call_fail(call, STRONGROOM_REPLACED, "%s", client->replacement.message);
         } else if (client->now_ms >= call->deadline_ms) {
@@ -239,6 +253,8 @@ void routing_send(struct strongroom *client)
         } else if (call->outcome_unknown && !retry_is_safe(call)) {
             call_fail(call, STRONGROOM_OUTCOME_UNKNOWN,
                       "the request ID may have expired, or belongs to another certificate");
+        } else if (request_id_is_for_other_cluster(call)) {
+            fail_for_other_cluster(call);
         } else if ((call->flags & STRONGROOM_FAIL_FAST) != 0 && have_all_failed(client)) {
             routing_fail(call, STRONGROOM_UNAVAILABLE, "no node can be reached");
         } else if (token_is_missing(client) && !token_is_awaited(call)) {
@@ -251,7 +267,7 @@ void routing_send(struct strongroom *client)
             call->error = client->login.error;
             call_fail(call, STRONGROOM_UNAUTHENTICATED, "%s", client->login.rejection);
         } else if (endpoint == NULL || needs_token || token_is_awaited(call) || may_be_replaced ||
-                   may_be_fenced || follows_cancellation(call)) {
+                   may_be_fenced || follows_cancellation(call) || needs_cluster) {
             routing_delay(call, 1);
         } else if (connection_has_capacity(endpoint)) {
             send_to(endpoint, call);

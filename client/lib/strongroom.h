@@ -53,6 +53,9 @@
  * that is set, and never uses the old cluster again.
  * - Calls continue there, and each write still takes effect once. A blocking call may return before
  *   on_promoted has run.
+ * - The exception is a write other than one of records, leases, locks, or blobs, such as an erasure
+ *   or a hold. If it may have reached the old cluster, it fails with OUTCOME_UNKNOWN, and so does
+ *   each repeat. Read the state before you make a new call.
  * - Streams fail with COMPACTED and revision 0.
  * - Leases are renewed and locks are verified at once. If one was among the lost writes,
  *   strongroom_lease_wait returns EXPIRED. Calls with a fence wait for the verification.

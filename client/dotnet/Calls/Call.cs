@@ -15,8 +15,14 @@ internal sealed class Call(string path, byte[] body, TimeSpan timeout)
 
     public (string Name, string Value)[] Headers { get; init; } = [];
 
-    /// <summary>Set for a write.</summary>
-    public RequestId? Id { get; init; }
+    /// <summary>Set for a write. It changes only while no attempt can have taken effect.</summary>
+    public RequestId? Id { get; set; }
+
+    /// <summary>
+    /// A takeover keeps the effect of this write only together with its request ID. It merges other changes from the backups
+    /// without their IDs, so a retry at the new cluster would apply those twice (decision 0420).
+    /// </summary>
+    public bool MayContinueAfterTakeover => path is "kv/put" or "kv/deleterange" or "kv/txn";
 
     /// <summary>It is sent without the token of a login.</summary>
     public bool PrecedesLogin { get; init; }

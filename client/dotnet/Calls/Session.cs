@@ -94,7 +94,6 @@ internal sealed class Session : IAsyncDisposable
 
     public async Task<Message> WriteAsync(Call call, CancellationToken token)
     {
-        RequestId id = call.Id!;
         call.Barrier = writes.WhenCanceledHaveEnded();
         Action? end = writes.Begin(token);
         try
@@ -105,11 +104,11 @@ internal sealed class Session : IAsyncDisposable
         {
             if (!token.IsCancellationRequested)
             {
-                throw new OutcomeUnknownException(id, error);
+                throw new OutcomeUnknownException(call.Id!, error);
             }
             _ = CancelAsync(call, end);
             end = null;
-            throw new WriteCanceledException(id, token);
+            throw new WriteCanceledException(call.Id!, token);
         }
         finally
         {
@@ -147,8 +146,10 @@ internal sealed class Session : IAsyncDisposable
             {
                 throw new ReplacedException("the cluster was replaced by a takeover, and NoFollow is set");
             }
+            string? clusterId = binding.ClusterId; // read once, so that the attempt names the cluster that was checked
+            KeepWithOneCluster(call, clusterId);
             Node node = routing.Choose();
-            Reply reply = await AttemptAsync(call, node, authorization, silent.Count(node.Equals), token).ConfigureAwait(false);
+            Reply reply = await AttemptAsync(call, node, clusterId, authorization, silent.Count(node.Equals), token).ConfigureAwait(false);
             if (reply.Failure is { Reason: "NO_SPACE", IsSettled: false } full && retries < 2)
             {
                 reply = reply with { Failure = full with { Retry = Retry.OtherNode } }; // perhaps only this node is full
@@ -181,9 +182,23 @@ internal sealed class Session : IAsyncDisposable
         }
     }
 
-    private async Task<Reply> AttemptAsync(Call call, Node node, string authorization, int doublings, CancellationToken token)
+    // The request ID names the cluster, so that this also holds for a repeat in another process. A write is never unbound.
+    private void KeepWithOneCluster(Call call, string? clusterId)
     {
-        string? clusterId = binding.ClusterId;
+        if (call.Id is null || call.MayContinueAfterTakeover || call.Id.IsForCluster(clusterId!))
+        {
+            return;
+        }
+        if (call.IsOutcomeUnknown)
+        {
+            throw new ReplacedException("the write was sent to another cluster, and this one may have its effect without its request ID; "
+                + "check the state before you make the call again");
+        }
+        call.Id = new RequestId(Identity, clusterId);
+    }
+
+    private async Task<Reply> AttemptAsync(Call call, Node node, string? clusterId, string authorization, int doublings, CancellationToken token)
+    {
         var attempt = new Attempt(node, call.Path, call.Body, HeadersOf(call, authorization, clusterId));
         Reply reply = await attempt.RunAsync(SilenceOf(call, doublings), token).ConfigureAwait(false);
         if (reply.Failure is null && clusterId is not null && (clusterId != binding.ClusterId || binding.IsSuperseded))
@@ -275,6 +290,7 @@ internal sealed class Session : IAsyncDisposable
         var call = new Call(write.Path, write.Body, Timeout.InfiniteTimeSpan)
         {
             Id = write.Id,
+            IsOutcomeUnknown = true,
             Headers = [.. write.Headers, ("Grpc-Metadata-Strongroom-Request-Cancel", "true")],
             IsBackground = true,
         };

@@ -15,6 +15,7 @@ import {
   InvalidError,
   LimitError,
   OutcomeUnknownError,
+  ReplacedError,
   StrongroomError,
   TimeoutError,
   UnauthenticatedError,
@@ -35,6 +36,11 @@ const STALLS_MAX = 6;
 const LOGIN_TIMEOUT_MS = 60_000;
 /** How long close waits for cancellations. */
 const CLOSE_TIMEOUT_MS = 2000;
+/**
+ * The writes whose effects a takeover keeps only together with their request IDs. It merges other changes from the
+ * backups without their IDs, so a retry at the new cluster would apply those twice (decision 0420).
+ */
+const CONTINUE_AFTER_TAKEOVER: ReadonlySet<wire.Method> = new Set(["kv/put", "kv/deleterange", "kv/txn"]);
 
 export interface Message<M extends wire.Method> {
   method: M;
@@ -236,7 +242,7 @@ export class Channel {
           await scope.sleep(backoffMs(polls++, NODE_POLL_MAX_MS));
           continue;
         }
-        if (write) this.#checkRequestId(write);
+        if (write) this.#checkRequestId(message.method, write);
         const headers = this.#headers(message, token, write);
         const request = { method: message.method, body: message.body, headers, stalls, id: write?.id };
         const sent = endpoint.connection.send(request, scope);
@@ -265,9 +271,18 @@ export class Channel {
     }
   }
 
-  #checkRequestId(write: Write): void {
+  #checkRequestId(method: wire.Method, write: Write): void {
     if (!write.isUnknown && write.id.isHalfExpired) write.id = new RequestId(this.#identity);
     if (write.id.leftMs <= 0) throw new InvalidError("the request ID has expired, or belongs to another identity");
+    const { clusterId } = this.#router.binding;
+    if (CONTINUE_AFTER_TAKEOVER.has(method) || write.id.isForCluster(clusterId)) return;
+    if (write.isUnknown) {
+      throw new ReplacedError(
+        "the write was sent to another cluster, and this one may have its effect without its request ID; " +
+          "check the state before you make the call again",
+      );
+    }
+    write.id = RequestId.forCluster(this.#identity, clusterId);
   }
 
   #headers(message: Message<wire.Method>, token: string, write: Write | undefined): wire.Headers {

@@ -4,6 +4,8 @@
 // second write. An ID carries what this check needs, so that another process can repeat the write:
 //
 //    12 hexadecimal digits of the time in ms, 4 of a hash of the identity, and 16 random ones
+//
+// If the write must stay with one cluster, a hash of that cluster's ID replaces the first 8 random digits.
 
 import { createHash, randomBytes } from "node:crypto";
 
@@ -15,6 +17,10 @@ const CLOCK_AHEAD_MS = 60_000;
 
 export function identityHash(certificateSubject: string, user: string): string {
   return createHash("sha256").update(`${certificateSubject}\0${user}`).digest("hex").slice(0, 4);
+}
+
+function clusterHash(clusterId: string): string {
+  return createHash("sha256").update(clusterId).digest("hex").slice(0, 8);
 }
 
 export class RequestId {
@@ -31,6 +37,16 @@ export class RequestId {
     const isRecognizable = this.text.startsWith(identity, 12) && created <= now + CLOCK_AHEAD_MS;
     this.#wallExpiry = isRecognizable ? Math.min(created, now) + WINDOW_MS : now;
     this.#monotonicExpiry = performance.now() + this.#wallExpiry - now;
+  }
+
+  /** Creates a new ID that names a cluster. */
+  static forCluster(identity: string, clusterId: string): RequestId {
+    const { text } = new RequestId(identity);
+    return new RequestId(identity, text.slice(0, 16) + clusterHash(clusterId) + text.slice(24));
+  }
+
+  isForCluster(clusterId: string): boolean {
+    return this.text.startsWith(clusterHash(clusterId), 16);
   }
 
   /** The monotonic clock stops while the machine is suspended, and the wall clock can jump backward, so both count. */

@@ -16,6 +16,7 @@ from harness.auth.users import grant_all_keys
 from harness.backup.recover import backdate
 from harness.backup.restore import BackedUpCluster
 from harness.cluster import WAIT_TIMEOUT_S, Cluster, wait_for
+from harness.erasure.cluster import start_with_subjects
 
 OUTAGE_MS = 8 * WAIT_TIMEOUT_S * 1000  # a call that is open during a takeover must outlast all of its steps
 ESTABLISHED = "01"  # in /proc/net/tcp
@@ -72,8 +73,8 @@ def replace_all_members(cluster, driver):
     cluster.wait_ready()
 
 
-def start_withheld_put(proxy, client, key):
-    """Starts a put that the cluster applies, and withholds its responses until the test deletes the proxy's rule. So
+def start_withheld(proxy, client, op, **fields):
+    """Starts a write that the cluster applies, and withholds its responses until the test deletes the proxy's rule. So
     only its request ID keeps the next cluster from applying it again."""
     applied = threading.Event()
 
@@ -84,10 +85,14 @@ def start_withheld_put(proxy, client, key):
         applied.set()
         return bad_gateway()
 
-    proxy.rules["put"] = withhold
-    put = client.start("put", key=key, value=b"", timeout_ms=OUTAGE_MS)
+    proxy.rules[op] = withhold
+    write = client.start(op, timeout_ms=OUTAGE_MS, **fields)
     assert applied.wait(WAIT_TIMEOUT_S)
-    return put
+    return write
+
+
+def start_withheld_put(proxy, client, key):
+    return start_withheld(proxy, client, "put", key=key, value=b"")
 
 
 class Takeovers:
@@ -149,6 +154,34 @@ class Takeovers:
             assert stored == {key: (revision, 1) for key, revision in revisions.items()}
             for each in client, unlucky:
                 wait_for(lambda each=each: each.takeovers()["count"] == 2, "one callback for each takeover")
+
+    def test_an_open_erasure_stays_with_its_cluster(self, connect, tmp_path):
+        """A takeover can merge an erasure without its request ID. A library cannot know whether this one has."""
+        with contextlib.closing(Cluster(tmp_path, 1)) as cluster, Proxy(cluster.nodes) as proxy:
+            cluster.nodes[0].grace_period_ms = None
+            start_with_subjects(cluster)
+            client, request = connect(proxy.endpoints, pki=cluster.pki), {"subject": "person/1/", "reason": "asked"}
+            client.put(key="person/1/plan", value=b"")
+
+            # At the same cluster, even a new client can repeat it.
+            closed = connect(proxy.endpoints, pki=cluster.pki)
+            first = start_withheld(proxy, closed, "erase", **request)
+            closed.close()
+            first.error(outcome="unknown")
+            del proxy.rules["erase"]
+            assert connect(proxy.endpoints, pki=cluster.pki).erase(repeat=first.id, **request)["state"] == "hidden"
+            client.cancel_erasure(**request)
+
+            erase = start_withheld(proxy, client, "erase", **request)
+            recover(cluster)
+            del proxy.rules["erase"]
+            assert "check the state" in erase.error(kind="outcome_unknown", outcome="unknown")["message"]
+            client.cancel_erasure(**request)
+            for each in client, connect(proxy.endpoints, pki=cluster.pki):
+                for earlier in first, erase:
+                    error = each.start("erase", repeat=earlier.id, **request).error(kind="outcome_unknown")
+                    assert "check the state" in error["message"]
+            assert client.erasure(subject="person/1/")["state"] == "none"
 
     def test_a_password_without_a_certificate_also_after_a_takeover(self, connect, tmp_path):
         with contextlib.closing(

@@ -3,6 +3,8 @@ package strongroom;
 
 import java.net.http.HttpRequest;
 import java.util.Map;
+import java.util.Set;
+import java.util.concurrent.atomic.AtomicReference;
 import java.util.function.BiConsumer;
 
 /** One request, and what its attempts so far imply. Once it is submitted, only the loop uses its mutable fields. */
@@ -15,12 +17,20 @@ final class Call {
         LOGIN
     }
 
+    /**
+     * The writes whose effects a takeover keeps only together with their request IDs. It merges other changes from the backups
+     * without their IDs, so a retry at the new cluster would apply those twice (decision 0420).
+     */
+    private static final Set<String> CONTINUE_AFTER_TAKEOVER = Set.of("kv/put", "kv/deleterange", "kv/txn");
+
     final Kind kind;
     final String path;
     final byte[] body; // the same bytes in each attempt, as deduplication requires
     final Map<String, String> metadata;
     final String requestId; // only for a write and its cancellation
     final long deadlineMs;
+    // Of a write that must stay with one cluster. Empty: it is unknown. The call's future reads it on any thread.
+    final AtomicReference<String> clusterId = new AtomicReference<>("");
 
     BiConsumer<Message, Failure> onEnd; // runs once on the loop, with one of the two
     long order; // increases with each call that the loop accepts
@@ -55,6 +65,22 @@ final class Call {
         outcome = Outcome.UNKNOWN;
         firstSentMs = Loop.nowMs() - ageMs;
         firstSentWallMs = System.currentTimeMillis() - ageMs;
+    }
+
+    private boolean staysInCluster() {
+        return requestId != null && !CONTINUE_AFTER_TAKEOVER.contains(path);
+    }
+
+    /** Records the client's cluster, unless an attempt may have taken effect. */
+    void assignCluster(String id) {
+        if (staysInCluster() && outcome == Outcome.NOT_APPLIED) {
+            clusterId.set(id);
+        }
+    }
+
+    /** Whether the write may have taken effect at a cluster that is not known to be this one, and must stay with that. */
+    boolean isBarredFrom(String id) {
+        return staysInCluster() && outcome == Outcome.UNKNOWN && (id.isEmpty() || !id.equals(clusterId.get()));
     }
 
     void markSent() {
@@ -100,6 +126,7 @@ final class Call {
         Call cancellation = new Call(Kind.CANCELLATION, path, body, metadata, requestId, RequestIds.WINDOW_MS);
         cancellation.markRepeated(ageMs());
         cancellation.cancelsId = true;
+        cancellation.clusterId.set(clusterId.get());
         return cancellation;
     }
 
@@ -122,8 +149,8 @@ final class Call {
 
     StrongroomException exception(Failure failure) {
         if (outcome == Outcome.UNKNOWN) {
-            return new StrongroomException.OutcomeUnknown(
-                    failure, cancelsId ? RequestIds.markCanceled(requestId) : requestId);
+            String id = RequestIds.withCluster(requestId, clusterId.get());
+            return new StrongroomException.OutcomeUnknown(failure, cancelsId ? RequestIds.markCanceled(id) : id);
         }
         return failure.kind().create(failure, outcome);
     }

@@ -21,25 +21,30 @@ import java.util.function.Supplier;
 public final class CallFuture<T> extends CompletableFuture<T> {
     private final CallFuture<?> source; // the future of the call, which may be this one
     private final String requestId;
+    private final Supplier<String> clusterId; // of a write that must stay with one cluster, or ""
     private volatile Runnable stop; // null after the call, so that a future that is kept does not keep the request
 
-    CallFuture(String requestId, Runnable stop) {
+    CallFuture(String requestId, Supplier<String> clusterId, Runnable stop) {
         this.source = this;
         this.requestId = requestId;
+        this.clusterId = clusterId;
         this.stop = stop;
     }
 
     private CallFuture(CallFuture<?> source) {
         this.source = source;
         this.requestId = null;
+        this.clusterId = null;
     }
 
     /**
      * Returns, for a write, the ID with which {@link Client#repeating} reveals its outcome after a cancellation. A repeat with
      * this ID never executes the write. A dependent future has no ID, because it may stand for another write, as with {@code thenCompose}.
+     * Read it after the cancellation: the ID of an erasure, a hold, or a retain-until date names the cluster that the write was sent to.
      */
     public Optional<String> requestId() {
-        return Optional.ofNullable(requestId).map(RequestIds::markCanceled);
+        return Optional.ofNullable(requestId)
+                .map(id -> RequestIds.markCanceled(RequestIds.withCluster(id, clusterId.get())));
     }
 
     /**

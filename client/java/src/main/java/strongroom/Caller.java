@@ -50,7 +50,7 @@ record Caller(Dispatcher dispatcher, Map<String, String> metadata, long timeoutM
     }
 
     Caller repeating(String requestId) {
-        if (!RequestIds.withoutMark(requestId).matches("[0-9a-f]{32}")) {
+        if (!RequestIds.withoutMark(requestId).matches("[0-9a-f]{32}(-[0-9]{1,20})?")) {
             throw StrongroomException.invalid("the request ID is not from this library");
         }
         return new Caller(dispatcher, metadata, timeoutMs, requestId);
@@ -78,11 +78,12 @@ record Caller(Dispatcher dispatcher, Map<String, String> metadata, long timeoutM
     }
 
     <T> CallFuture<T> write(String path, Message request, Function<Message, T> decode) {
-        String id = repeatedId != null ? RequestIds.withoutMark(repeatedId) : dispatcher.requestIds.create();
+        String id = repeatedId != null ? RequestIds.digitsOf(repeatedId) : dispatcher.requestIds.create();
         Call call = new Call(Call.Kind.WRITE, path, encode(request), metadata, id, timeoutMs);
         if (repeatedId != null) {
             call.markRepeated(dispatcher.requestIds.ageMs(id));
-            call.cancelsId = !id.equals(repeatedId);
+            call.cancelsId = !RequestIds.withoutMark(repeatedId).equals(repeatedId);
+            call.clusterId.set(RequestIds.clusterOf(repeatedId));
         }
         return dispatcher.submit(call, decode);
     }

@@ -50,7 +50,7 @@ final class Cluster {
     private long reloadedMs = Loop.nowMs();
     private boolean hasSuccessor; // only with noFollow
     private String generation = ""; // as in MemberStatusResponse; empty: it is unknown
-    String id = "";
+    volatile String id = ""; // Dispatcher.submit reads it outside the loop
     boolean isUsed; // a call of the application has been sent to this cluster
     Failure replacement; // not null while the cluster counts as replaced
 

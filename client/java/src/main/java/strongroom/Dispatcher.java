@@ -35,6 +35,10 @@ final class Dispatcher {
     private static final long CLOSE_MS = 1000;
     private static final Failure CLOSED = Failure.local(StrongroomException.Closed::new, "the client is closed");
     private static final Failure CANCELED = Failure.local(StrongroomException.Closed::new, "the call was canceled");
+    private static final Failure OTHER_CLUSTER = Failure.local(
+            StrongroomException.Replaced::new,
+            "the write may have been sent to another cluster, and this one may have its effect without its request ID; "
+                    + "check the state before you make the call again");
 
     final RequestIds requestIds;
     private final Function<String, Consumer<Throwable>> onCall; // may be null
@@ -72,7 +76,9 @@ final class Dispatcher {
     // ---- On the application's threads ----
 
     <T> CallFuture<T> submit(Call call, Function<Message, T> decode) {
-        CallFuture<T> future = new CallFuture<>(call.requestId, () -> loop.post(() -> cancel(call)));
+        call.assignCluster(cluster.id); // the application may read the request ID before the first attempt
+        CallFuture<T> future =
+                new CallFuture<>(call.requestId, call.clusterId::get, () -> loop.post(() -> cancel(call)));
         if (onCall != null) {
             Consumer<Throwable> end = onCall.apply(call.path);
             future.whenComplete((value, error) -> end.accept(error));
@@ -189,6 +195,10 @@ final class Dispatcher {
                     StrongroomException.Timeout::new,
                     "the request ID may have expired, or belongs to another identity");
         }
+        // A new client cannot tell yet whether a repeat is for its cluster, so sendReady parks it.
+        if (!cluster.id.isEmpty() && call.isBarredFrom(cluster.id)) {
+            return OTHER_CLUSTER;
+        }
         // A cancellation outlasts a rejected login. Otherwise, writes with a corrected password could overtake it.
         return call.attempt == null && call.isFromApplication() ? login.rejection(call) : null;
     }
@@ -210,7 +220,10 @@ final class Dispatcher {
             Node node = cluster.choose(call, null);
             if (failure != null) {
                 end(call, null, failure);
-            } else if (node != null && !login.holdsBack(call) && !followsCancellation(call)) {
+            } else if (node != null
+                    && !login.holdsBack(call)
+                    && !followsCancellation(call)
+                    && !call.isBarredFrom(cluster.id)) {
                 send(call, node);
             }
         }
@@ -221,6 +234,7 @@ final class Dispatcher {
         String clusterId = cluster.id;
         HttpRequest.Builder request = node.request(call.path, clusterId, token);
         call.addHeaders(request);
+        call.assignCluster(clusterId);
         call.markSent();
         cluster.isUsed |= call.isFromApplication();
         attempts++;

@@ -15,6 +15,7 @@ final class RequestIds {
 
     static final long CLOCK_AHEAD_MS = 60_000;
 
+    private static final int DIGITS = 32;
     private static final String CANCELED = "-canceled";
 
     private final int identityHash;
@@ -34,6 +35,21 @@ final class RequestIds {
 
     static String withoutMark(String id) {
         return id.endsWith(CANCELED) ? id.substring(0, id.length() - CANCELED.length()) : id;
+    }
+
+    /** Appends the cluster of a write that must stay with it, so that a repeat in any client can check that. */
+    static String withCluster(String id, String clusterId) {
+        return clusterId.isEmpty() ? id : id + "-" + clusterId;
+    }
+
+    /** Returns the cluster that {@link #withCluster} has appended, or "". */
+    static String clusterOf(String text) {
+        return withoutMark(text).substring(DIGITS).replace("-", "");
+    }
+
+    /** Returns the part that the cluster gets. */
+    static String digitsOf(String text) {
+        return text.substring(0, DIGITS);
     }
 
     String create() {
