@@ -209,12 +209,13 @@ func (i *Interceptor) Stream(ctx context.Context, description *grpc.StreamDesc, 
 	}
 	token := i.tokens.current()
 	// A predecessor may still serve, and a stream would then stay there. clientv3 opens it again at the successor.
+	left := i.cluster.left.next()
 	bound, cancel := i.cluster.left.cancels(strict(ctx))
 	bound, id := i.cluster.context(bound)
 	stream, err := open(bound, description, conn, method, append(slices.Clip(options), grpc.OnFinish(func(error) { cancel() }))...)
 	if err != nil {
 		cancel()
-		if i.cluster.hasLeft(id) {
+		if left.Err() != nil || i.cluster.hasLeft(id) {
 			return nil, errLeft
 		}
 		return nil, err
@@ -222,18 +223,21 @@ func (i *Interceptor) Stream(ctx context.Context, description *grpc.StreamDesc, 
 	if i.tokens != nil {
 		stream = tokenStream{stream, ctx, i.tokens, token}
 	}
-	return boundStream{stream, &i.cluster, id}, nil
+	return boundStream{stream, &i.cluster, id, left}, nil
 }
 
 type boundStream struct {
 	grpc.ClientStream
 	cluster *binding
 	id      uint64 // of the cluster at which it was opened; 0: the client was not bound yet
+	// left ends at the first takeover. Without it, a stream that has no id would report only its canceled context,
+	// which clientv3 takes as final.
+	left context.Context
 }
 
 func (s boundStream) RecvMsg(reply any) error {
 	err := s.ClientStream.RecvMsg(reply)
-	if s.cluster.hasLeft(s.id) {
+	if s.left.Err() != nil || s.cluster.hasLeft(s.id) {
 		return errLeft
 	}
 	if err == io.EOF {
