@@ -103,7 +103,7 @@ type Interceptor struct {
 	// OnTakeover runs on a new goroutine each time that the client has followed a promotion, a restore, or a recovery.
 	// The new cluster may lack the last writes, so drop your caches. Calls do not wait for it.
 	OnTakeover func(Takeover)
-	// NoFollow never follows a takeover. Calls fail with [ErrReplaced] instead.
+	// NoFollow never follows a takeover. Calls fail with [ErrReplaced] instead, unless the client has had no result yet.
 	NoFollow bool
 
 	startTokens sync.Once

@@ -40,7 +40,7 @@ type members struct {
 	alerts  chan struct{}
 	dropped broadcast // fires when a node that had calls is removed from the endpoints
 
-	// probed ends once the client has its own generation, or its first probes have not revealed that.
+	// probed ends with the client's first probes, or startWait after one of them has revealed its own generation.
 	probed     context.Context
 	markProbed context.CancelFunc
 	isRunning  atomic.Bool

@@ -10,6 +10,7 @@
 package strongroom
 
 import (
+	"cmp"
 	"context"
 	"io"
 	"slices"
@@ -34,8 +35,9 @@ var ErrReplaced = sentinel(reasonOtherCluster, NotApplied, "strongroom: the clus
 var errLeft = status.Error(codes.Unavailable, "strongroom: the cluster has a successor")
 
 const (
-	confirmReplacement = 3 * time.Second // so that one wrong endpoint is not mistaken for it
-	idDigits           = 16              // of each ID in a generation
+	confirmReplacement = 3 * time.Second        // so that one wrong endpoint is not mistaken for it
+	startWait          = 500 * time.Millisecond // of a new client, for the generations of its other endpoints
+	idDigits           = 16                     // of each ID in a generation
 )
 
 // Takeover is the move of a client to a cluster that has taken over from its own, by a promotion, a restore, or a
@@ -49,6 +51,7 @@ type binding struct {
 	id           atomic.Uint64
 	suspected    atomic.Pointer[time.Time] // since when only an unrelated cluster has responded
 	isSuperseded atomic.Bool               // the cluster has a successor, which the client must not follow
+	hasResults   atomic.Bool               // until then, even a client with noFollow moves to a successor; set with the mutex
 
 	// These are set before the first call. An Interceptor without a Client has none of them, never learns its own
 	// generation, and so follows no takeover.
@@ -57,8 +60,9 @@ type binding struct {
 	members    *members
 
 	mutex      sync.Mutex
-	generation string    // empty: it is unknown
-	left       broadcast // fires when the client finds a successor
+	generation string            // empty: it is unknown
+	early      map[string]string // by store, the highest generation that was reported while the client's own was unknown
+	left       broadcast         // fires when the client finds a successor
 }
 
 // clusterKey has the ID of the cluster that an attempt must name, even if the client has left that.
@@ -83,15 +87,32 @@ func (b *binding) attempt(ctx context.Context, reply any, send func(context.Cont
 	}
 	ctx, id := b.context(ctx)
 	err := b.check(id, reply, send(ctx))
-	// Without its own generation, the client could not recognize a takeover that directly follows its first call.
 	// The login within clientv3.New must not wait, because the probes start after it.
-	if err == nil && b.members != nil && b.members.isRunning.Load() && b.id.Load() != 0 && b.members.probed.Err() == nil {
+	if err != nil || b.members == nil || !b.members.isRunning.Load() {
+		return err
+	}
+	// Without its own generation, the client could not recognize a takeover that directly follows its first call. And
+	// without those of the other endpoints, it could write to a predecessor. A read precedes the first write (newWrite).
+	if b.id.Load() != 0 && b.members.probed.Err() == nil {
 		select {
 		case <-b.members.probed.Done():
 		case <-ctx.Done():
 		}
 	}
-	return err
+	return b.accept(cmp.Or(id, clusterOf(reply)))
+}
+
+// accept records a result from the cluster id, or returns errLeft if the client has left that.
+func (b *binding) accept(id uint64) error {
+	if !b.hasResults.Load() {
+		b.mutex.Lock() // or a client with noFollow could both move and return a result of the predecessor
+		defer b.mutex.Unlock()
+	}
+	if b.hasLeft(id) {
+		return errLeft
+	}
+	b.hasResults.Store(true)
+	return nil
 }
 
 func isOtherCluster(err error) bool { return hasReason(err, reasonOtherCluster) }
@@ -141,11 +162,22 @@ func (b *binding) observe(reported string) bool {
 	}
 	b.mutex.Lock()
 	defer b.mutex.Unlock()
-	if id == b.id.Load() {
+	if store := reported[:idDigits]; b.generation == "" {
+		// The probes run concurrently, so a successor can report before the client's own cluster.
+		if b.early == nil {
+			b.early = map[string]string{}
+		}
+		b.early[store] = max(b.early[store], reported)
+		if id != b.id.Load() {
+			return false
+		}
+		b.generation, reported, b.early = reported, b.early[store], nil
+		id = clusterIn(reported)
+		time.AfterFunc(startWait, b.members.markProbed)
+	} else if id == b.id.Load() {
 		b.generation = reported
-		b.members.markProbed()
 	}
-	if b.generation == "" || !strings.HasPrefix(reported, b.generation[:idDigits]) {
+	if !strings.HasPrefix(reported, b.generation[:idDigits]) {
 		return false
 	}
 	if reported > b.generation {
@@ -156,7 +188,7 @@ func (b *binding) observe(reported string) bool {
 
 // leaveFor requires the mutex.
 func (b *binding) leaveFor(id uint64, generation string) {
-	if b.noFollow {
+	if b.noFollow && b.hasResults.Load() {
 		b.isSuperseded.Store(true)
 	} else {
 		takeover := Takeover{PreviousClusterID: b.id.Swap(id), ClusterID: id}
@@ -243,5 +275,8 @@ func (s boundStream) RecvMsg(reply any) error {
 	if err == io.EOF {
 		return err
 	}
-	return forClientv3(s.cluster.check(s.id, reply, err))
+	if err = s.cluster.check(s.id, reply, err); err == nil && s.cluster.members != nil {
+		err = s.cluster.accept(cmp.Or(s.id, clusterOf(reply)))
+	}
+	return forClientv3(err)
 }

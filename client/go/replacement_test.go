@@ -58,3 +58,17 @@ func TestAWatchAsTheFirstCallFailsAsCompactedAtATakeover(t *testing.T) {
 		t.Fatalf("the watch has ended with %v", response.Err())
 	}
 }
+
+func TestASuccessorThatReportsFirstIsNotForgotten(t *testing.T) {
+	for _, noFollow := range []bool{false, true} {
+		b := &binding{noFollow: noFollow}
+		b.members = newMembers(b, clientv3.Config{}, time.Minute)
+		b.id.Store(7)
+		for _, id := range []uint64{9, 8, 7} {
+			b.observe(testGeneration(id))
+		}
+		if b.id.Load() != 9 || b.isSuperseded.Load() {
+			t.Errorf("with noFollow = %v, the cluster is %d, and isSuperseded = %v", noFollow, b.id.Load(), b.isSuperseded.Load())
+		}
+	}
+}

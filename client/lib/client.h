@@ -82,6 +82,7 @@ struct strongroom {
     struct endpoint *endpoints[CLIENT_ENDPOINTS_MAX];
     size_t endpoint_count;
     uint64_t cluster_id; /* 0: no node has responded yet */
+    uint64_t bound_ms;   /* when the first one did */
     uint64_t term;       /* the greatest that had a leader */
     int64_t revision;    /* the highest that any node has reported */
     struct replacement replacement;

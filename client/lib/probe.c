@@ -73,6 +73,7 @@ static bool check_header(struct endpoint *endpoint, const Etcdserverpb__Response
     struct strongroom *client = endpoint->client;
     char reason[128] = "the response has no header";
     if (header != NULL && (client->cluster_id == 0 || client->cluster_id == header->cluster_id)) {
+        client->bound_ms = client->cluster_id == 0 ? client->now_ms : client->bound_ms;
         client->cluster_id = header->cluster_id;
         endpoint->other_cluster_id = 0;
         endpoint->was_member = true;

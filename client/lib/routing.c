@@ -23,6 +23,7 @@
 #define ALERT_MS         600
 #define DRAIN_TIMEOUT_MS 30000
 #define RECONNECT_MS     5000 /* longer than an election */
+#define START_WAIT_MS    500
 #define AVOID_MS         2000
 /* Keeps a stream on a node that has briefly not yet learned of a new leader. */
 #define STREAM_GRACE_MS 150
@@ -233,6 +234,25 @@ static bool follows_cancellation(struct call *call)
            sr_container(client->cancellations.next, struct call, cancel_link)->order < call->order;
 }
 
+/* Whether @call is a write of a new client, one of whose endpoints may be about to report a
+ * successor of the first cluster. It does not wait if that would use up its time, or each short
+ * command would fail while an endpoint is silent. */
+static bool awaits_first_probes(const struct call *call)
+{
+    const struct strongroom *client = call->client;
+    uint64_t end_ms = client->bound_ms + START_WAIT_MS;
+    if (!call_has(call, CALL_CHANGES | CALL_TO_LEADER) || client->cluster_id == 0 ||
+        client->now_ms >= end_ms || call->deadline_ms < end_ms + START_WAIT_MS) {
+        return false;
+    }
+    bool awaits = client->replacement.successor_id != 0;
+    for (size_t i = 0; i < client->endpoint_count; i++) {
+        const struct endpoint *endpoint = client->endpoints[i];
+        awaits |= endpoint->is_configured && !endpoint->node.is_probed && endpoint->failures == 0;
+    }
+    return awaits;
+}
+
 void routing_send(struct strongroom *client)
 {
     login_begin(client);
@@ -267,7 +287,8 @@ void routing_send(struct strongroom *client)
             call->error = client->login.error;
             call_fail(call, STRONGROOM_UNAUTHENTICATED, "%s", client->login.rejection);
         } else if (endpoint == NULL || needs_token || token_is_awaited(call) || may_be_replaced ||
-                   may_be_fenced || follows_cancellation(call) || needs_cluster) {
+                   may_be_fenced || follows_cancellation(call) || needs_cluster ||
+                   awaits_first_probes(call)) {
             routing_delay(call, 1);
         } else if (connection_has_capacity(endpoint)) {
             send_to(endpoint, call);

@@ -18,6 +18,7 @@ internal sealed class Binding(bool noFollow, Action<Takeover>? onTakeover)
     private volatile string? clusterId;
     private volatile string generation = "";
     private volatile bool isSuperseded;
+    private bool hasResults; // until then, even a client with noFollow moves to a successor
 
     /// <summary>In decimal. Null: no node has responded yet.</summary>
     public string? ClusterId => clusterId;
@@ -31,6 +32,17 @@ internal sealed class Binding(bool noFollow, Action<Takeover>? onTakeover)
         lock (gate)
         {
             clusterId ??= id;
+        }
+    }
+
+    /// <summary>Returns whether a result from this cluster still counts, and records one that the application gets.</summary>
+    public bool Accept(string id, bool isForApplication)
+    {
+        lock (gate)
+        {
+            bool isCurrent = id == clusterId && !isSuperseded;
+            hasResults |= isCurrent && isForApplication;
+            return isCurrent;
         }
     }
 
@@ -56,7 +68,7 @@ internal sealed class Binding(bool noFollow, Action<Takeover>? onTakeover)
             {
                 return false;
             }
-            if (noFollow)
+            if (noFollow && hasResults)
             {
                 isSuperseded = true;
                 return false;

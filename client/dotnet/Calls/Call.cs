@@ -30,6 +30,9 @@ internal sealed class Call(string path, byte[] body, TimeSpan timeout)
     /// <summary>It continues for a moment after the disposal of the client has begun.</summary>
     public bool IsBackground { get; init; }
 
+    /// <summary>It lists the members, and the application does not get its result.</summary>
+    public bool IsDiscovery { get; init; }
+
     /// <summary>A node without a leader may serve it.</summary>
     public bool IsStale { get; init; }
 

@@ -19,11 +19,16 @@ internal sealed class Discovery(Routing routing, Credentials credentials, TimeSp
     private const int DoublingsMax = 4;
     private static readonly TimeSpan Interval = TimeSpan.FromSeconds(5);
     private static readonly TimeSpan ProbePause = TimeSpan.FromMilliseconds(250);
+    private static readonly TimeSpan StartWait = TimeSpan.FromMilliseconds(500);
     private static readonly TimeSpan RejectedPause = TimeSpan.FromMinutes(1);
     private static readonly byte[] Empty = "{}"u8.ToArray();
 
+    private readonly TaskCompletionSource firstProbes = NewAlert();
     private TaskCompletionSource alert = NewAlert();
     private int starts;
+
+    /// <summary>Completes when each endpoint has been probed once, or StartWait after Start.</summary>
+    public Task FirstProbes => firstProbes.Task;
 
     /// <summary>Only the first call has an effect.</summary>
     public void Start(bool onlyEndpoints, CancellationToken closed)
@@ -50,7 +55,10 @@ internal sealed class Discovery(Routing routing, Credentials credentials, TimeSp
         while (!closed.IsCancellationRequested)
         {
             Volatile.Write(ref alert, NewAlert());
-            await Task.WhenAll(routing.Nodes.Select(node => ProbeAsync(node, closed))).ConfigureAwait(false);
+            Task probes = Task.WhenAll(routing.Nodes.Select(node => ProbeAsync(node, closed)));
+            await probes.WaitAsync(StartWait, closed).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+            firstProbes.TrySetResult();
+            await probes.ConfigureAwait(false);
             await Task.Delay(ProbePause, closed).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
             await alert.Task.WaitAsync(Interval, closed).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         }
@@ -73,7 +81,7 @@ internal sealed class Discovery(Routing routing, Credentials credentials, TimeSp
             TimeSpan pause = Interval;
             try
             {
-                if (routing.RecordMembers(await read(new Call(StatusPath, Empty, Interval) { IsStale = true }).ConfigureAwait(false)))
+                if (routing.RecordMembers(await read(new Call(StatusPath, Empty, Interval) { IsStale = true, IsDiscovery = true }).ConfigureAwait(false)))
                 {
                     Alert();
                 }

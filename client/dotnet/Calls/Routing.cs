@@ -105,10 +105,14 @@ internal sealed class Routing(Uri[] endpoints, Credentials credentials, Binding 
                 return;
             }
             route.Generation = generation;
-            if (binding.Observe(generation))
+            // The others count again, because a successor may have reported while the client's own generation was unknown.
+            foreach (Route reporter in routes.Prepend(route))
             {
-                routes.ForEach(each => each.IsVoter = true); // a promotion changes the roles
-                (current, route.AvoidUntilMs, suspicion) = (routes.IndexOf(route), 0, null);
+                if (binding.Observe(reporter.Generation))
+                {
+                    routes.ForEach(each => each.IsVoter = true); // a promotion changes the roles
+                    (current, reporter.AvoidUntilMs, suspicion) = (routes.IndexOf(reporter), 0, null);
+                }
             }
         }
     }

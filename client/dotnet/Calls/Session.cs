@@ -83,6 +83,10 @@ internal sealed class Session : IAsyncDisposable
             {
                 await BindAsync(call, interrupt.Token).ConfigureAwait(false);
             }
+            if (call.Id is not null) // the first cluster to respond may have a successor at another endpoint
+            {
+                await discovery.FirstProbes.WaitAsync(interrupt.Token).ConfigureAwait(false);
+            }
             return await RetryAsync(call, interrupt.Token).ConfigureAwait(false);
         }
         catch (OperationCanceledException)
@@ -201,7 +205,7 @@ internal sealed class Session : IAsyncDisposable
     {
         var attempt = new Attempt(node, call.Path, call.Body, HeadersOf(call, authorization, clusterId));
         Reply reply = await attempt.RunAsync(SilenceOf(call, doublings), token).ConfigureAwait(false);
-        if (reply.Failure is null && clusterId is not null && (clusterId != binding.ClusterId || binding.IsSuperseded))
+        if (reply.Failure is null && clusterId is not null && !binding.Accept(clusterId, !call.IsDiscovery && !call.PrecedesLogin))
         {
             // The new cluster may lack the effect of this attempt.
             return new Reply(default, new Failure(node.Endpoint, "the cluster has a successor", Outcome.Unknown, Retry.OtherNode));
@@ -255,7 +259,7 @@ internal sealed class Session : IAsyncDisposable
     // The member list needs no permission. It is still sent with the token, because there may be no certificate.
     private async Task BindAsync(Call call, CancellationToken token)
     {
-        var list = new Call("cluster/member/list", "{}"u8.ToArray(), call.Timeout) { IsStale = call.IsStale };
+        var list = new Call("cluster/member/list", "{}"u8.ToArray(), call.Timeout) { IsStale = call.IsStale, IsDiscovery = true };
         try
         {
             binding.Bind((await RetryAsync(list, token).ConfigureAwait(false)).ClusterId);

@@ -237,7 +237,7 @@ export class Channel {
         scope.throwIfEnded();
         const token = isLogin ? "" : (this.#credential.token ?? (await this.#credential.waitForToken(scope)));
         const endpoint = this.#router.choose();
-        if (!endpoint?.connection) {
+        if (!endpoint?.connection || (write && this.#router.isStarting)) {
           this.#router.probeAll();
           await scope.sleep(backoffMs(polls++, NODE_POLL_MAX_MS));
           continue;

@@ -43,6 +43,8 @@ export class Endpoint {
   status: NodeStatus | undefined;
   problem = "not responding";
   isProbing = false;
+  /** The result of its first probe has been considered. */
+  wasProbed = false;
   // These are times of performance.now().
   nextProbeAt = 0;
   failedAt = -Infinity;

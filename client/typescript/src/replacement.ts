@@ -39,8 +39,10 @@ export class Binding {
   /** Takes the current status of each node that responds. Returns the takeover, if the client has now followed one. */
   update(nodes: NodeStatus[]): Takeover | undefined {
     const before = this.clusterId;
+    if (this.clusterId === "0") this.clusterId = nodes[0]?.clusterId ?? "0";
+    // Without its own generation, the client would overlook a successor that comes first in the list.
+    this.#generation ||= nodes.find((node) => node.clusterId === this.clusterId && node.generation)?.generation ?? "";
     for (const node of nodes) {
-      if (this.clusterId === "0") this.clusterId = node.clusterId;
       if (this.#isSuccessor(node)) {
         if (this.noFollow && this.#hasResults) this.#successor = node.clusterId;
         else this.#follow(node);

@@ -12,6 +12,7 @@ import type { Takeover } from "./types.js";
 const IDLE_PROBE_MS = 5000;
 const PROBE_PAUSE_MS = 100;
 const CONNECT_PAUSE_MS = 300;
+const START_WAIT_MS = 500;
 const AVOID_MS = 2000;
 /** Longer than an election. */
 const RECONNECT_MS = 5000;
@@ -30,6 +31,8 @@ export class Router implements ConnectionOwner {
   #term = 0n;
   #timer: NodeJS.Timeout | undefined;
   #isClosed = false;
+  /** When the first node responded, as a time of performance.now(). */
+  #boundAt: number | undefined;
 
   constructor(
     readonly config: Config,
@@ -59,6 +62,12 @@ export class Router implements ConnectionOwner {
       }
     }
     return best;
+  }
+
+  /** Whether writes must still wait, because an endpoint may be about to report a successor of the first cluster. */
+  get isStarting(): boolean {
+    const isRecent = this.#boundAt === undefined || performance.now() - this.#boundAt < START_WAIT_MS;
+    return isRecent && this.#endpoints.some((endpoint) => endpoint.isConfigured && !endpoint.wasProbed);
   }
 
   hasAlternative(url: string): boolean {
@@ -113,6 +122,8 @@ export class Router implements ConnectionOwner {
     await endpoint.probe(this, this.#token());
     if (this.#isClosed) return;
     const takeover = this.binding.update(this.#endpoints.flatMap((each) => each.status ?? []));
+    endpoint.wasProbed = true;
+    if (endpoint.status) this.#boundAt ??= performance.now();
     if (takeover) this.#leavePredecessor(takeover);
     this.#term = 0n;
     for (const status of this.#endpoints.map((each) => this.#usableStatus(each))) {

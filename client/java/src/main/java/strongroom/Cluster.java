@@ -32,6 +32,7 @@ final class Cluster {
     private static final long PROBE_ALERT_MS = 200;
     private static final long PROBE_IDLE_MS = 5000;
     private static final long STATUS_DENIED_MS = 60_000; // each rejected probe is an audit entry
+    private static final long START_WAIT_MS = 500;
     private static final long CONFIRM_MS = 3000;
     private static final int LARGE_UPLOAD_BYTES = 64 * 1024;
     private static final int NODES_MAX = 64;
@@ -47,6 +48,7 @@ final class Cluster {
     private final Set<String> predecessors = new HashSet<>();
     private long term;
     private long suspectedMs;
+    private long boundMs; // when the first node responded
     private long reloadedMs = Loop.nowMs();
     private boolean hasSuccessor; // only with noFollow
     private String generation = ""; // as in MemberStatusResponse; empty: it is unknown
@@ -93,6 +95,13 @@ final class Cluster {
                         + (node.isLearner ? 0 : 4)
                         + (node.isUnlisted ? 0 : 2)
                         + (node.isLeader ? 1 : 0);
+    }
+
+    /** Whether writes must still wait, because an endpoint may be about to report a successor of the first cluster. */
+    boolean isStarting() {
+        return !id.isEmpty()
+                && Loop.nowMs() - boundMs < START_WAIT_MS
+                && nodes.stream().anyMatch(node -> node.isConfigured && node.probedMs == 0);
     }
 
     String describeProblems() {
@@ -235,8 +244,15 @@ final class Cluster {
         bind(response);
         if (!response.clusterId().equals(id)) {
             markOther(node, response.clusterId());
-            if (response.texts("predecessors").contains(id)) {
-                onSuccessor(node, response.text("generation"));
+            // The probe may have been sent before the client was bound, and so was not rejected.
+            String reported = response.has("generation")
+                    ? response.text("generation")
+                    : Objects.requireNonNullElse(node.clusterGeneration, "");
+            boolean isHigher = isOfSameStore(reported)
+                    && reported.compareTo(generation) > 0
+                    && clusterIn(reported).equals(response.clusterId());
+            if (isHigher || response.texts("predecessors").contains(id)) {
+                onSuccessor(node, isHigher ? reported : response.text("generation"));
             }
             return;
         }
@@ -307,6 +323,7 @@ final class Cluster {
             return;
         }
         id = response.clusterId();
+        boundMs = Loop.nowMs();
         for (Node node : nodes) {
             String reported = Objects.requireNonNullElse(node.clusterGeneration, "");
             if (reported.length() >= ID_DIGITS && clusterIn(reported).equals(id)) {

@@ -222,6 +222,7 @@ final class Dispatcher {
                 end(call, null, failure);
             } else if (node != null
                     && !login.holdsBack(call)
+                    && !(call.kind == Call.Kind.WRITE && cluster.isStarting())
                     && !followsCancellation(call)
                     && !call.isBarredFrom(cluster.id)) {
                 send(call, node);
