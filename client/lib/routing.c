@@ -263,7 +263,7 @@ void routing_send(struct strongroom *client)
         bool needs_token = client->login.is_awaited && !call_has(call, CALL_URGENT);
         bool may_be_replaced = client->replacement.suspected_ms != 0 && !call_has(call, CALL_LOGIN);
         bool may_be_fenced = call->fence != NULL && client->replacement.lock_checks > 0;
-        /* A new client cannot tell yet whether a repeat is for its cluster. */
+        /* A new client does not know yet whether a repeat is for its cluster. */
         bool needs_cluster =
             client->cluster_id == 0 && call->outcome_unknown && call_has(call, CALL_ONE_CLUSTER);
         if (client->replacement.is_replaced && !call_has(call, CALL_LOGIN)) {

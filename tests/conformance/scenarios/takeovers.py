@@ -160,7 +160,7 @@ class Takeovers:
         with contextlib.closing(Cluster(tmp_path, 1)) as cluster, Proxy(cluster.nodes) as proxy:
             cluster.nodes[0].grace_period_ms = None
             start_with_subjects(cluster)
-            client, request = connect(proxy.endpoints, pki=cluster.pki), {"subject": "person/1/", "reason": "asked"}
+            client, request = connect(proxy.endpoints, pki=cluster.pki), {"subject": "person/1/", "reason": "consent"}
             client.put(key="person/1/plan", value=b"")
 
             # At the same cluster, even a new client can repeat it.

@@ -195,7 +195,7 @@ final class Dispatcher {
                     StrongroomException.Timeout::new,
                     "the request ID may have expired, or belongs to another identity");
         }
-        // A new client cannot tell yet whether a repeat is for its cluster, so sendReady parks it.
+        // A new client does not know yet whether a repeat is for its cluster, so sendReady parks it.
         if (!cluster.id.isEmpty() && call.isBarredFrom(cluster.id)) {
             return OTHER_CLUSTER;
         }
