@@ -54,7 +54,7 @@ def test_no_sequence_of_calls_reads_or_destroys_a_record(tmp_path, thief, record
         ("replicas", "officer", "removed a replica"),
         ("history", "officer", "destroyed a version"),
         ("retention", TOKEN_THIEF, "hid"),
-        ("approvers", TOKEN_THIEF, "hid|released a hold|destroyed a version"),
+        ("approvers", TOKEN_THIEF, "hid|released a hold|destroyed a version|changed"),  # a purge deletes a record too
     ],
 )
 def test_the_search_finds_each_rule_that_is_removed(tmp_path, rule, thief, violation):
