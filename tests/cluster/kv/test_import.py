@@ -9,6 +9,7 @@ from harness import messages as m
 from harness.auth.protected import ProtectedCluster
 from harness.command import Command, sr as sr
 from harness.erasure.cluster import deployment as deployment, put, rejection, restore_new_cluster, start_with_subjects
+from harness.runbook import Runbook, blocks
 
 BY_PATIENT = [
     f"--key-template=person/{{$.{field}.reference#Patient/}}/{{$.resourceType}}/{{$.id}}"
@@ -73,6 +74,18 @@ def test_invalid_options_are_rejected(sr):
         "--resume",
     ):
         sr.fails(2, "import", "-", *options.split())
+
+
+def test_the_guide_loads_a_bulk_export(sr, tmp_path):
+    types = ["Encounter", "Condition", "Procedure", "Immunization", "AllergyIntolerance", "Claim"]
+    for number, kind in enumerate(types):
+        patient = {"subject" if number < 3 else "patient": {"reference": "Patient/7"}}
+        write(tmp_path / f"{kind}.ndjson", [{"resourceType": kind, "id": "1", **patient}])
+    write(tmp_path / "Organization.ndjson", [{"resourceType": "Organization", "id": "1"}])
+    [commands] = blocks("import")
+    Runbook(sr.cluster, "import", None, EXPORT=tmp_path).shell('cd "$EXPORT"\n' + commands)
+    keys = sr("get", "", "--prefix", "--keys-only").decode().split()
+    assert set(keys) == {"directory/Organization/1", *(f"person/7/{kind}/1" for kind in types)}
 
 
 def test_versions_keep_their_order_and_are_imported_once(sr, tmp_path):
