@@ -123,27 +123,6 @@ static bool is_allowed(const char *syntax, const char *value)
     return !islower((unsigned char)*syntax) || text_is_one_of(syntax, value);
 }
 
-/* Warns if a later value replaces that of @given. `--keys A --keys B` looks like a list, but would
- * cover only B. This is no error, and spares the options of the connection, because scripts append
- * options to override their defaults. */
-static void warn_if_replaced(const struct command_context *ctx, const struct command_option *option,
-                             const struct given_option *given)
-{
-    if (option->max_count != 0 || given->value == NULL) {
-        return;
-    }
-    const char *last = option_text(ctx, given->name, NULL);
-    const struct command_option *own = ctx->definition->options[0];
-    if (last == NULL || strcmp(last, given->value) == 0 || own == connection_options) {
-        return;
-    }
-    for (; own != NULL && own->syntax != NULL; own++) {
-        if (own == option) {
-            output_warning("%s takes one value, so only its last one is used", given->name);
-        }
-    }
-}
-
 static int check_option(struct command_context *ctx, struct given_option *given)
 {
     const struct command_option *option = command_find_option(ctx->definition, given->name);
@@ -171,7 +150,6 @@ static int check_option(struct command_context *ctx, struct given_option *given)
         return command_usage(ctx, "%s may be given at most %zu times", given->name,
                              option->max_count);
     }
-    warn_if_replaced(ctx, option, given);
     given->name = option->key != NULL ? option->key : given->name;
     return EXIT_DONE;
 }

@@ -317,7 +317,6 @@ def test_options_without_an_effect_are_reported(sr):
         "audit search --credentials-file none": "requires --from",
     }.items():
         assert error in sr.fails(2, *line.split())
-    assert "--keys takes one value" in sr.cluster.strongroom("export", "--keys", "a/", "--keys", "b/").stderr
 
 
 def test_import_writes_records_before_its_input_is_complete(sr):
