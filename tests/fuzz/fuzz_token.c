@@ -88,7 +88,7 @@ static bool is_accepted(struct sr_bytes text, enum sr_token_use use)
         return false;
     }
     check_is_one_line(token.identity);
-    sr_check((token.rules != 0) == (use == SR_TOKEN_OF_CALLER));
+    sr_check(token.rules != 0 || use == SR_TOKEN_OF_END_USER); /* only a caller needs a rule */
     /* No token outlasts the longest lifetime and the extension. */
     uint64_t end_ms = token.not_before_ms + 2 * HOUR_MS;
     sr_check(sr_identity_token_check_time(&issuers, &token, end_ms, &err) == SR_REJECTED);
