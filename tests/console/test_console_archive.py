@@ -339,7 +339,8 @@ def test_the_summary_does_not_guess_a_reference_or_merge_numbers(office):
     assert "<link" not in (archive / "documents/document-1.html").read_text()
     dana.get((archive / "summary.html").as_uri())
     dana.see(r"10\^5, \[struck out: 1\]5 mg")
-    assert dana.text().count("Warfarin") == dana.text().count("Paracetamol") == 2  # a title, and a field
+    assert dana.text().count("Warfarin") == 2  # a title, and a field
+    assert dana.text().count("Paracetamol") == 3  # the request from the same source also names it
 
 
 def test_the_check_reports_resources_within_texts_and_documents(office):
@@ -355,3 +356,37 @@ def test_the_purpose_of_a_request_about_another_person_is_withheld(office):
     office.cluster.call(None, "kv/txn", client="app", headers={"purpose": "enquiry-uma"}, success=puts)
     _, archive = archive_without(office, "tia")
     assert lines_of(archive, "access") and "enquiry" not in text_of(archive)
+
+
+def test_a_reference_resolves_only_within_its_source(office):
+    def medication(text, id):
+        return {"resourceType": "Medication", "id": id, "code": {"text": text}}
+
+    def request(id):
+        return {"resourceType": "MedicationRequest", "medicationReference": {"reference": f"Medication/{id}"}}
+
+    def bundle(host, resource):
+        url = f"https://{host}/fhir/{resource['resourceType']}/1"
+        return {"resourceType": "Bundle", "type": "collection", "entry": [{"fullUrl": url, "resource": resource}]}
+
+    values = {
+        "fhir/gp": bundle("gp.example", request("1")),
+        "fhir/hospital": bundle("hospital.example", medication("Warfarin", "1")),
+        "gp/MedicationRequest/2": request("2"),
+        "hospital/Medication/2": medication("Heparin", "2"),
+        "gp/MedicationRequest/3": request("3"),
+        "gp/Medication/3": medication("Aspirin", "3"),
+    }
+    put_all(office, "wes", values)
+    dana, archive = archive_without(office, "wes")
+    dana.get((archive / "summary.html").as_uri())
+    dana.see(r"Medication\W+Aspirin")
+    requests = [article.text for article in dana.find_elements("tag name", "article") if "request" in article.text]
+    assert len(requests) >= 3 and not re.search("Warfarin|Heparin", "".join(requests))
+
+
+def test_the_check_reports_resources_in_xml(office):
+    xml = '<Bundle xmlns="http://hl7.org/fhir"><entry><resource><Condition></Condition></resource></entry></Bundle>'
+    put_all(office, "xia", {"inbox/1": {"message": xml}})
+    dana, _ = archive_without(office, "xia")
+    assert sorted(kind for kind, _ in dana.rows("Records within files")) == ["Bundle", "Condition"]

@@ -11,6 +11,7 @@ import { entriesOf, fieldsOf, labelOf } from "./fields.js";
 import { CONTENTS } from "./units.js";
 
 const CHARACTERS_MAX = 20e6; // of the values in the summary; a browser could not open much more
+const ABSOLUTE = /^(https?|urn):/;
 
 /** Returns { line, json, type, identity } for the value of `line`, and for each resource in it that is an article. The versions of
  * an article have one identity. */
@@ -70,19 +71,34 @@ export class Articles {
   #characters = 0;
   #titles = new Map(); // by each form of a reference; undefined if it is ambiguous
   #byResource = new Map();
+  #fullUrls = new Map(); // by resource
 
   /** `lines` are the versions in the data file, and `documents` their Documents. */
   constructor(subject, lines, documents) {
     this.documents = documents;
     const groups = groupBy(lines.flatMap(versionsIn), ({ identity }) => identity);
     this.all = [...groups.values()].map((versions, i) => describe(subject, versions, i));
-    for (const article of this.all.filter(({ resource }) => resource)) {
-      for (const { json } of article.versions) if (json) this.#byResource.set(json, article);
-      const { id } = article.resource;
-      for (const form of isText(id) ? [`urn:uuid:${id}`, `${article.type}/${id}`] : []) this.#name(form, article);
-    }
     for (const { fullUrl, resource } of lines.flatMap(({ json }) => [...objectsIn(json)]))
-      if (this.#byResource.has(resource)) this.#name(fullUrl, this.#byResource.get(resource));
+      if (isText(fullUrl) && isResource(resource)) this.#fullUrls.set(resource, fullUrl);
+    for (const article of this.all)
+      for (const version of article.versions.filter(({ json }) => isResource(json))) {
+        const { json } = version;
+        this.#byResource.set(json, article);
+        if (this.#fullUrls.has(json)) this.#name(this.#fullUrls.get(json), article);
+        if (!isText(json.id)) continue;
+        this.#name(`urn:uuid:${json.id}`, article);
+        this.#name(`${this.#baseOf(version)}${json.resourceType}/${json.id}`, article);
+      }
+  }
+
+  /** Returns what a relative reference in a version is relative to: the server in its full URL, the record that holds it, or the
+   * prefix of its key. Its target may be absent or withheld, and a resource from another source must not take its place. */
+  #baseOf({ line, json, type }) {
+    const server = this.#fullUrls.get(json)?.match(/^(https?:.*\/)[^/]+\/[^/]+$/);
+    if (server) return server[1];
+    if (json !== line.json) return `${line.key}#`;
+    const prefix = line.key.replace(/[^/]*$/, "");
+    return prefix.endsWith(`/${type}/`) ? prefix.slice(0, -type.length - 1) : prefix;
   }
 
   /** Two senders can each have a `Medication/1`, and one can change between versions. A guess could name the wrong drug. */
@@ -108,7 +124,8 @@ export class Articles {
     if (this.#characters > CHARACTERS_MAX) return this.#overflow(version);
     const context = {
       isFhir: isResource(version.json),
-      resolve: (reference) => this.#titles.get(reference),
+      resolve: (reference) =>
+        this.#titles.get(ABSOLUTE.test(reference) ? reference : this.#baseOf(version) + reference),
       pathOf: (object) => this.documents.pathOf(object),
       linkTo: (resource) => this.#linkTo(resource),
       omit: (text) => codes.add(text),

@@ -18,6 +18,9 @@ const ENCODED = /^\s*(%PDF|\{\\rtf)|<img\b|quoted-printable/i;
 
 // In the data file, a resource that is a unit has plain quotes. One within a string has escaped ones.
 const RESOURCE = /(\\*)"resourceType\\*"(?:\s|\\+[nrt])*:(?:\s|\\+[nrt])*\\*"(\w+)/g;
+// In XML, a resource is the only element of FHIR whose name starts with a capital. Those in a Bundle do not repeat the namespace.
+const XML_NAMESPACE = /xmlns(:\w+)?\s*=\s*\\*["']http:\/\/hl7\.org\/fhir/;
+const XML_RESOURCE = /<(?:\w+:)?([A-Z][A-Za-z]+)[\s>\\]/g;
 
 function wordsOf(text) {
   const plain = text
@@ -73,10 +76,13 @@ async function* textsOf(blob) {
  * content, which could have others. */
 async function searchFile(blob, phrases, isData) {
   const result = { found: new Set(), types: new Set(), hasEncoded: false };
+  let hasXml = false;
   for await (const text of textsOf(blob)) {
     if (BINARY.test(text)) return { ...result, hasEncoded: true };
     result.hasEncoded ||= ENCODED.test(text) || text.search(BASE64) >= 0;
     for (const [, escape, type] of text.matchAll(RESOURCE)) if (escape || !isData) result.types.add(type);
+    hasXml ||= XML_NAMESPACE.test(text);
+    if (hasXml) for (const [, type] of text.matchAll(XML_RESOURCE)) result.types.add(type);
     for (const reading of readingsOf(text)) phrases.find(wordsOf(reading), result.found);
   }
   return result;
