@@ -98,7 +98,7 @@ func (m *members) read(ctx context.Context, send func(context.Context) error) er
 
 var errDropped = status.Error(codes.Unavailable, "strongroom: a node has stopped responding")
 
-// pause returns false if ctx has ended first. It ends early if wake, which may be nil, has a value.
+// pause returns false if ctx is done first. It returns early if wake, which may be nil, has a value.
 func pause(ctx context.Context, duration time.Duration, wake <-chan struct{}) bool {
 	select {
 	case <-ctx.Done():

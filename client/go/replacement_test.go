@@ -55,7 +55,7 @@ func TestAWatchAsTheFirstCallFailsAsCompactedAtATakeover(t *testing.T) {
 	cluster.Store(8)
 	interceptor.cluster.members.alert()
 	if response := <-watch; response.Err() != rpctypes.ErrCompacted {
-		t.Fatalf("the watch has ended with %v", response.Err())
+		t.Fatalf("the watch was closed with %v", response.Err())
 	}
 }
 
