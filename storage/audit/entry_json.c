@@ -107,6 +107,21 @@ static json_t *access_line(struct sr_audit_entry entry, json_t *keys, bool is_po
     return line;
 }
 
+/* Whether the request of @entry had a range across subjects that is not among its keys. */
+static bool has_omitted_range(const struct sr_audit_entry *entry)
+{
+    SR_AUTO(sr_buf_wipe) struct sr_buf value = {0};
+    struct sr_bytes detail = entry->fields[SR_AUDIT_DETAIL];
+    struct sr_bytes name;
+    while (sr_audit_detail_next(&detail, &name, &value)) {
+        if (sr_bytes_equal(name, sr_bytes_of(SR_AUDIT_REQUESTED)) ||
+            sr_bytes_equal(name, sr_bytes_of(SR_AUDIT_SPANNING_READ))) {
+            return true;
+        }
+    }
+    return false;
+}
+
 json_t *sr_audit_access_json(const struct sr_audit_entry *entry, struct sr_bytes subject)
 {
     struct sr_bytes encoded = entry->fields[SR_AUDIT_KEYS];
@@ -114,22 +129,23 @@ json_t *sr_audit_access_json(const struct sr_audit_entry *entry, struct sr_bytes
     struct sr_audit_key key;
     bool has_outer_range[UINT8_MAX + 1] = {0}; /* for each use */
     bool is_possible = true;
-    bool has_other_keys = false;
+    bool has_other_keys = has_omitted_range(entry);
     json_t *keys = json_array();
     for (size_t at = 0; sr_audit_keys_next(&reader, &key); at = reader.offset) {
         bool is_inside = key.begin.size >= subject.size &&
                          memcmp(key.begin.data, subject.data, subject.size) == 0;
         bool is_match = sr_audit_keys_match(
             (struct sr_bytes){encoded.data + at, reader.offset - at}, subject, true);
-        has_other_keys |= !is_match;
+        /* A hold or a grant on a wider prefix does apply to this subject. */
+        bool is_own = key.use == SR_AUDIT_ABOUT || sr_audit_key_is_within(&key, subject);
+        has_other_keys |= !is_match || !is_own;
         /* All ranges that start outside look the same. Repeating them could make the line thousands
          * of times larger than the entry. */
         if (!is_match || (!is_inside && has_outer_range[(uint8_t)key.use])) {
             continue;
         }
         has_outer_range[(uint8_t)key.use] |= !is_inside;
-        /* A hold or a grant on a wider prefix does apply to this subject. */
-        is_possible &= key.use != SR_AUDIT_ABOUT && !sr_audit_key_is_within(&key, subject);
+        is_possible &= !is_own;
         json_t *one = key_json(key.use, is_inside ? key.begin : subject);
         if (key.end.size > 0) {
             sr_json_set_bool(one, "range", true);

@@ -12,6 +12,8 @@
 
 /* The name of the detail that has a requested range which spans subjects. */
 #define SR_AUDIT_REQUESTED "requested"
+/* The name of the detail that marks a write which has also read such a range. */
+#define SR_AUDIT_SPANNING_READ "spanning_read"
 
 /* Valid subject patterns, borrowed. */
 struct sr_audit_patterns {

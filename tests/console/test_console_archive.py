@@ -390,3 +390,13 @@ def test_the_check_reports_resources_in_xml(office):
     put_all(office, "xia", {"inbox/1": {"message": xml}})
     dana, _ = archive_without(office, "xia")
     assert sorted(kind for kind, _ in dana.rows("Records within files")) == ["Bundle", "Condition"]
+
+
+def test_the_purpose_of_a_range_beyond_the_person_is_withheld(office):
+    put = {"request_put": {"key": b"person/vic/notes", "value": b"x"}}
+    read = {"request_range": {"key": b"person/vic/", "range_end": b"person/vid"}}
+    for operations in ([put, read], [read]):
+        office.cluster.call(None, "kv/txn", client="app", headers={"purpose": "enquiry-vicky"}, success=operations)
+    _, archive = archive_without(office, "vic")
+    assert {"Read", "Write"} <= {line["request"] for line in lines_of(archive, "access")}
+    assert "enquiry" not in text_of(archive)

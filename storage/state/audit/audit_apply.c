@@ -233,9 +233,12 @@ static bool is_rejected_early(enum sr_api_error error)
            error == SR_API_ORIGIN_DENIED;
 }
 
-/* Removes the reads that span subjects from @keys. The entry of the response has their result. */
-static void omit_spanning_reads(const struct sr_policy *policy, struct sr_buf *keys)
+/* Removes the reads that span subjects from @description. The entry of the response has their
+ * result. Without a mark, this one would seem to concern only the subjects that it writes. */
+static void omit_spanning_reads(const struct sr_policy *policy,
+                                struct sr_audit_description *description)
 {
+    struct sr_buf *keys = &description->keys;
     struct sr_audit_patterns patterns = {0};
     if (policy != NULL) {
         patterns =
@@ -249,6 +252,9 @@ static void omit_spanning_reads(const struct sr_policy *policy, struct sr_buf *k
             sr_audit_keys_add(keys, key.use, key.begin, key.end);
         }
     }
+    if (keys->size < all.size) {
+        sr_audit_detail(description, SR_AUDIT_SPANNING_READ, "1");
+    }
 }
 
 static void fill_from_command(struct sr_store *store, const Strongroom__Command *command,
@@ -257,7 +263,7 @@ static void fill_from_command(struct sr_store *store, const Strongroom__Command 
     struct sr_audit_description *description = &store->apply_context->audit->description;
     describe_command(description, command, error);
     if (command->response_is_audited && error == SR_API_NONE) {
-        omit_spanning_reads(sr_policy_current(store), &description->keys);
+        omit_spanning_reads(sr_policy_current(store), description);
     }
     if (command->has_expired_token) {
         sr_audit_detail(description, SR_AUDIT_EXPIRED_TOKEN, "1");
