@@ -32,6 +32,10 @@ def resource(name, reference="Patient/1", **fields):
     return {"resourceType": "Observation", "id": name, "subject": {"reference": reference}, **fields}
 
 
+def all_keys(sr):
+    return set(sr("get", "", "--prefix", "--keys-only").decode().split())
+
+
 def origins(sr, key=PLAN):
     return [version.get("origin") for version in sr.json("history", key, "--oldest-first")]
 
@@ -83,9 +87,9 @@ def test_the_guide_loads_a_bulk_export(sr, tmp_path):
         write(tmp_path / f"{kind}.ndjson", [{"resourceType": kind, "id": "1", **patient}])
     write(tmp_path / "Organization.ndjson", [{"resourceType": "Organization", "id": "1"}])
     [commands] = blocks("import")
+    of_other_tests = all_keys(sr)
     Runbook(sr.cluster, "import", None, EXPORT=tmp_path).shell('cd "$EXPORT"\n' + commands)
-    keys = sr("get", "", "--prefix", "--keys-only").decode().split()
-    assert set(keys) == {"directory/Organization/1", *(f"person/7/{kind}/1" for kind in types)}
+    assert all_keys(sr) - of_other_tests == {"directory/Organization/1", *(f"person/7/{kind}/1" for kind in types)}
 
 
 def test_versions_keep_their_order_and_are_imported_once(sr, tmp_path):
