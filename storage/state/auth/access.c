@@ -1,32 +1,30 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Decides what a user may do with a range of keys. Nearly every request needs that, so each thread
- * has its own unpacked copy of the users and their login sessions, and queries it without a lock.
+ * Caches the users, their login sessions, and the protected keys. Nearly every request needs them,
+ * so each thread has its own unpacked copy, and queries it without a lock.
  *
- * The permissions of all roles of a user are merged into sorted ranges on first use. A check is
- * then one binary search, and a request may span several grants. The ranges point into the users
- * and the protected keys, so they are dropped when either changes. Patterns cannot be merged, so
- * each is tried in turn. They are cached without the caller's claims, so ten thousand tenants with
- * the same roles share one entry.
+ * The permissions of all roles of a user are merged on first use (rights.h). The merged ranges
+ * point into the users and the protected keys, so they are dropped when either changes. Patterns
+ * are cached without the caller's claims, so ten thousand tenants with the same roles share one
+ * entry.
  *
  * Protected keys are those of subjects (persons) and of audited prefixes. They need a grant even
  * for the role root, so that administering the cluster does not include reading them (decision
  * 0216). That role is therefore no exception in the checks. It only adds the ranges between the
  * protected keys to those of its user.
  */
+#include "storage/state/auth/access.h"
+
 #include <stdlib.h>
 #include <string.h>
 
 #include "base/alloc.h"
 #include "base/check.h"
 #include "base/siphash.h"
-#include "proto/key_pattern.h"
 #include "proto/limits.h"
 #include "proto/message.h"
 #include "storage/mvcc/store_internal.h"
 #include "storage/policy/policy.h"
-#include "storage/state/auth/key_ranges.h"
-#include "storage/state/auth/users.h"
 #include "storage/state/auth/users_lists.h"
 
 /* Maximum number of cached ranges for all users. Beyond it, those of other users are evicted. Each
@@ -35,31 +33,13 @@
  * may exceed the limit. */
 #define RANGES_MAX 50000
 
-/* Besides one set of keys for each right, a user has the set in which its calls need attribution:
- * they must state an end user and a purpose for the audit log. In the next set, that end user must
- * also be verified, and in the last, their own roles must permit the call. Each of these three
- * includes the next. */
-enum { NEEDS_ATTRIBUTION = SR_RIGHT_ERASE + 1, NEEDS_VERIFICATION, NEEDS_PERMISSION, KEY_SETS };
-
-struct key_set {
-    struct sr_key_ranges ranges;
-    const char **patterns;
-    size_t pattern_count;
-};
-
-struct rights {
-    bool is_ready;
-    struct key_set of[KEY_SETS]; /* by enum sr_right, and the three above */
-    uint8_t *successors;         /* the ends of single keys */
-};
-
 /* The holders of identity tokens have no users, and many have the same roles. So their ranges are
  * cached for each combination of roles, in the slot that its hash selects. */
 #define COMBINATIONS_MAX 256
 
 struct combination {
     struct sr_buf roles; /* their names, each with a NUL */
-    struct rights rights;
+    struct sr_rights rights;
 };
 
 struct sr_access {
@@ -74,7 +54,7 @@ struct sr_access {
     struct sr_arena users_arena;
     struct sr_arena sessions_arena;
     const Strongroom__AuthState *users;
-    struct rights *rights;            /* one for each user */
+    struct sr_rights *rights;         /* one for each user */
     struct combination *combinations; /* COMBINATIONS_MAX; NULL until one is needed */
     size_t range_count;               /* of all users */
     struct sr_user_session *sessions;
@@ -104,21 +84,13 @@ static void *unpack_system_record(struct sr_arena *arena,
     return record;
 }
 
-static void clear_rights(struct rights *rights)
-{
-    sr_free(rights->of[0].ranges.list); /* one allocation for all sets, like the next */
-    sr_free(rights->of[0].patterns);
-    sr_free(rights->successors);
-    *rights = (struct rights){0};
-}
-
 static void clear_ranges(struct sr_access *access)
 {
     for (size_t i = 0; access->range_count > 0 && i < access->users->n_users; i++) {
-        clear_rights(&access->rights[i]);
+        sr_rights_close(&access->rights[i]);
     }
     for (size_t i = 0; access->combinations != NULL && i < COMBINATIONS_MAX; i++) {
-        clear_rights(&access->combinations[i].rights);
+        sr_rights_close(&access->combinations[i].rights);
         sr_buf_close(&access->combinations[i].roles);
     }
     access->range_count = 0;
@@ -361,6 +333,11 @@ const struct sr_protected_keys *sr_access_protected_keys(const struct sr_access 
     return access->protected_keys;
 }
 
+const Strongroom__V1__PolicyState *sr_access_policy(const struct sr_access *access)
+{
+    return policy_of(access);
+}
+
 /* ---- Users and sessions ---- */
 
 const Strongroom__AuthState *sr_access_auth_state(const struct sr_access *access)
@@ -461,129 +438,25 @@ bool sr_access_is_root(const struct sr_access *access, const Strongroom__Caller 
     return sr_access_has_role(access, caller, SR_ROOT);
 }
 
-/* ---- Permissions ---- */
+/* ---- Merged permissions ---- */
 
-static bool grants(const Authpb__Permission *permission, enum sr_right right)
+static void merge_rights(struct sr_access *access, const Strongroom__Caller *caller,
+                         struct sr_rights *rights)
 {
-    return permission->permtype == AUTHPB__PERMISSION__TYPE__READWRITE ||
-           permission->permtype == (right == SR_RIGHT_READ ? AUTHPB__PERMISSION__TYPE__READ
-                                                           : AUTHPB__PERMISSION__TYPE__WRITE);
-}
-
-/* Returns the number of permissions and rules in @roles. @ret_bytes gets the space for
- * their successors: the range of a single key ends at that key followed by a zero byte. */
-static size_t count_permissions(const struct sr_access *access, struct sr_role_names roles,
-                                size_t *ret_bytes)
-{
-    size_t count = 0;
-    *ret_bytes = 0;
-    for (size_t i = 0; i < roles.count; i++) {
-        const Strongroom__Role *role = sr_access_role(access, roles.list[i]);
-        for (size_t k = 0; role != NULL && k < role->n_permissions; k++) {
-            *ret_bytes += role->permissions[k]->key.len + 1;
-            count++;
-        }
-        for (size_t k = 0; role != NULL && k < role->n_rules; k++) {
-            *ret_bytes += role->rules[k]->key.len + 1;
-            count++;
-        }
-    }
-    return count;
-}
-
-/* Whether a rule of @kind belongs to @set. */
-static bool is_in_set(Strongroom__V1__Rule__Kind kind, unsigned set)
-{
-    switch (set) {
-    case SR_RIGHT_READ:
-        return sr_rule_kind_permits(kind, AUTHPB__PERMISSION__TYPE__READ);
-    case SR_RIGHT_WRITE:
-        return sr_rule_kind_permits(kind, AUTHPB__PERMISSION__TYPE__WRITE);
-    case SR_RIGHT_ERASE:
-        return kind == STRONGROOM__V1__RULE__KIND__ERASE;
-    case NEEDS_ATTRIBUTION:
-        return sr_rule_kind_restricts(kind);
-    case NEEDS_VERIFICATION:
-        return kind == STRONGROOM__V1__RULE__KIND__REQUIRE_VERIFIED_END_USER ||
-               kind == STRONGROOM__V1__RULE__KIND__REQUIRE_PERMITTED_END_USER;
-    default:
-        return kind == STRONGROOM__V1__RULE__KIND__REQUIRE_PERMITTED_END_USER;
-    }
-}
-
-static void add_rule(const Strongroom__V1__Rule *rule, struct key_set *set, uint8_t *successor)
-{
-    if (sr_rule_has_pattern(rule)) {
-        set->patterns[set->pattern_count++] = rule->pattern;
-    } else {
-        set->ranges.list[set->ranges.count++] =
-            sr_key_range_of(sr_bytes_from(rule->key), sr_bytes_from(rule->range_end), successor);
-    }
-}
-
-static void add_role(const Strongroom__Role *role, struct rights *rights, uint8_t **successor)
-{
-    for (size_t i = 0; i < role->n_permissions; i++) {
-        const Authpb__Permission *permission = role->permissions[i];
-        struct sr_key_range range = sr_key_range_of(
-            sr_bytes_from(permission->key), sr_bytes_from(permission->range_end), *successor);
-        *successor += permission->key.len + 1;
-        for (enum sr_right right = SR_RIGHT_READ; right <= SR_RIGHT_WRITE; right++) {
-            struct sr_key_ranges *ranges = &rights->of[right].ranges;
-            if (grants(permission, right)) {
-                ranges->list[ranges->count++] = range;
-            }
-        }
-    }
-    for (size_t i = 0; i < role->n_rules; i++) {
-        for (unsigned set = 0; set < KEY_SETS; set++) {
-            if (is_in_set(role->rules[i]->kind, set)) {
-                add_rule(role->rules[i], &rights->of[set], *successor);
-            }
-        }
-        *successor += role->rules[i]->key.len + 1;
-    }
-}
-
-static void join_ranges(struct sr_access *access, const Strongroom__Caller *caller,
-                        struct rights *rights)
-{
-    struct sr_role_names roles = sr_access_roles(access, caller);
-    size_t bytes = 0;
-    const struct sr_key_ranges *others = &access->protected_keys->others;
-    size_t implied = sr_access_is_root(access, caller) ? others->count : 0;
-    size_t count = count_permissions(access, roles, &bytes) + implied;
+    static const struct sr_key_ranges none;
+    const struct sr_key_ranges *implied =
+        sr_access_is_root(access, caller) ? &access->protected_keys->others : &none;
+    /* The eviction clears all cached rights, so these are merged outside the cache. */
+    struct sr_rights merged;
+    size_t count =
+        sr_rights_merge(access->users, sr_access_roles(access, caller), implied, &merged);
     if (access->range_count + count + 1 > RANGES_MAX) {
         clear_ranges(access);
     }
     /* A user without ranges counts as one. It has allocations too, and clear_ranges frees nothing
      * while the count is 0. */
     access->range_count += count + 1;
-    rights->is_ready = true;
-    rights->successors = sr_alloc(bytes + 1);
-    struct sr_key_range *lists = sr_calloc(KEY_SETS * count + 1, sizeof(*lists));
-    const char **patterns = sr_calloc(KEY_SETS * count + 1, sizeof(char *));
-    for (size_t set = 0; set < KEY_SETS; set++) {
-        rights->of[set].ranges.list = lists + set * count;
-        rights->of[set].patterns = patterns + set * count;
-    }
-    /* Root gets no ranges for erasing. Subjects lie outside these ranges, and sr_access_authorize
-     * permits root's erasures by the role itself. */
-    for (enum sr_right right = SR_RIGHT_READ; right <= SR_RIGHT_WRITE; right++) {
-        memcpy(rights->of[right].ranges.list, others->list, implied * sizeof(*lists));
-        rights->of[right].ranges.count = implied;
-    }
-    uint8_t *successor = rights->successors;
-    for (size_t i = 0; i < roles.count; i++) {
-        const Strongroom__Role *role = sr_access_role(access, roles.list[i]);
-        /* The role root can be granted without having been created. */
-        if (role != NULL) {
-            add_role(role, rights, &successor);
-        }
-    }
-    for (size_t set = 0; set < KEY_SETS; set++) {
-        sr_key_ranges_join(&rights->of[set].ranges);
-    }
+    *rights = merged;
 }
 
 static bool is_combination_of(const struct combination *combination,
@@ -600,8 +473,8 @@ static bool is_combination_of(const struct combination *combination,
     return combination->rights.is_ready && at == combination->roles.size;
 }
 
-static const struct key_set *sets_of_token(struct sr_access *access,
-                                           const Strongroom__Caller *caller)
+static const struct sr_key_set *sets_of_token(struct sr_access *access,
+                                              const Strongroom__Caller *caller)
 {
     const Strongroom__TokenGrant *grant = caller->token;
     if (access->combinations == NULL) {
@@ -610,8 +483,8 @@ static const struct key_set *sets_of_token(struct sr_access *access,
     struct combination *slot = &access->combinations[hash_roles(grant) % COMBINATIONS_MAX];
     if (!is_combination_of(slot, grant)) {
         /* The evicted ranges stay in range_count, which only clears the cache sooner. */
-        clear_rights(&slot->rights);
-        join_ranges(access, caller, &slot->rights);
+        sr_rights_close(&slot->rights);
+        merge_rights(access, caller, &slot->rights);
         sr_buf_clear(&slot->roles);
         for (size_t i = 0; i < grant->n_roles; i++) {
             sr_buf_append(&slot->roles, grant->roles[i], strlen(grant->roles[i]) + 1);
@@ -620,9 +493,8 @@ static const struct key_set *sets_of_token(struct sr_access *access,
     return slot->rights.of;
 }
 
-/* Returns the KEY_SETS sets of @caller, or NULL if its user does not exist. They are valid until
- * the next call, which may evict them. */
-static const struct key_set *sets_of(struct sr_access *access, const Strongroom__Caller *caller)
+const struct sr_key_set *sr_access_key_sets(struct sr_access *access,
+                                            const Strongroom__Caller *caller)
 {
     if (caller->token != NULL) {
         return sets_of_token(access, caller);
@@ -630,201 +502,7 @@ static const struct key_set *sets_of(struct sr_access *access, const Strongroom_
     bool found = false;
     size_t at = sr_users_find(access->users, caller->user, &found);
     if (found && !access->rights[at].is_ready) {
-        join_ranges(access, caller, &access->rights[at]);
+        merge_rights(access, caller, &access->rights[at]);
     }
     return found ? access->rights[at].of : NULL;
-}
-
-/* No record has the empty key, and a grant on all keys begins at one zero byte. A range that began
- * before that would not be contained in it. */
-static struct sr_key_range range_of(struct sr_bytes key, struct sr_bytes range_end)
-{
-    static const uint8_t first_key[] = {0};
-    key = key.size == 0 ? (struct sr_bytes){first_key, sizeof(first_key)} : key;
-    return sr_key_range_of(key, range_end, NULL);
-}
-
-/* The keys of a request, as a Range names them. */
-struct request {
-    struct sr_bytes key;
-    struct sr_bytes range_end;
-    struct sr_key_range range; /* the same keys */
-};
-
-static struct request request_of(struct sr_bytes key, struct sr_bytes range_end)
-{
-    const struct sr_key_range range = range_of(key, range_end);
-    return (struct request){range.begin, range_end, range};
-}
-
-/* Without a token, a claim must match nothing. With NULL, it would match its own braces. */
-static const Strongroom__TokenGrant *claims_of(const Strongroom__Caller *caller)
-{
-    static const Strongroom__TokenGrant none = STRONGROOM__TOKEN_GRANT__INIT;
-    return caller->token != NULL ? caller->token : &none;
-}
-
-typedef bool set_test_fn(const struct key_set *set, const Strongroom__Caller *caller,
-                         const struct request *request);
-
-static bool contains(const struct key_set *set, const Strongroom__Caller *caller,
-                     const struct request *request)
-{
-    bool is_found = sr_key_ranges_contain(&set->ranges, &request->range);
-    for (size_t i = 0; !is_found && i < set->pattern_count; i++) {
-        is_found = sr_pattern_contains(set->patterns[i], claims_of(caller), request->key,
-                                       request->range_end);
-    }
-    return is_found;
-}
-
-static bool overlaps(const struct key_set *set, const Strongroom__Caller *caller,
-                     const struct request *request)
-{
-    bool is_found = sr_key_ranges_overlap(&set->ranges, &request->range);
-    for (size_t i = 0; !is_found && i < set->pattern_count; i++) {
-        is_found = sr_pattern_overlaps(set->patterns[i], claims_of(caller), request->key,
-                                       request->range_end);
-    }
-    return is_found;
-}
-
-/* An overlap is enough, or a caller could evade the rule by requesting a wider range. */
-static bool needs_attribution(const struct key_set *sets, const Strongroom__Caller *caller,
-                              const struct request *request)
-{
-    return (!caller->is_attributed && overlaps(&sets[NEEDS_ATTRIBUTION], caller, request)) ||
-           (!caller->is_end_user_verified && overlaps(&sets[NEEDS_VERIFICATION], caller, request));
-}
-
-/* Whether the end user of @caller passes @test for @right, or no rule requires that. This can evict
- * the caller's @sets, so call it last. An end user who needs a permitted end user of their own has
- * no right, or an application could pass a token of its own account. */
-static bool end_user_passes(struct sr_access *access, const struct key_set *sets,
-                            const Strongroom__Caller *caller, enum sr_right right,
-                            const struct request *request, set_test_fn *test)
-{
-    if (caller->ignores_end_user || !overlaps(&sets[NEEDS_PERMISSION], caller, request)) {
-        return true;
-    }
-    if (caller->end_user == NULL) {
-        return false;
-    }
-    Strongroom__Caller end_user = STRONGROOM__CALLER__INIT;
-    end_user.token = caller->end_user;
-    const struct key_set *own = sets_of_token(access, &end_user);
-    bool is_officer =
-        right == SR_RIGHT_ERASE && sr_access_has_role(access, &end_user, SR_ROLE_PRIVACY_OFFICER);
-    return !overlaps(&own[NEEDS_PERMISSION], &end_user, request) &&
-           (is_officer || test(&own[right], &end_user, request));
-}
-
-typedef bool range_test_fn(const struct sr_key_ranges *ranges, const struct sr_key_range *range);
-
-/* Whether @test is true for @range and a subject that @caller has opened for emergency reading.
- * That access belongs to the certificate. A caller with a password (password_revision is not 0)
- * does not get it, because another administrator may have chosen that password. */
-static bool has_emergency(const struct sr_access *access, const Strongroom__Caller *caller,
-                          const struct sr_key_range *range, range_test_fn *test)
-{
-    const Strongroom__V1__PolicyState *policy = policy_of(access);
-    bool has_certificate_only = caller->password_revision == 0 && caller->token == NULL;
-    for (size_t i = 0; has_certificate_only && i < policy->n_emergencies; i++) {
-        const Strongroom__V1__EmergencyAccess *emergency = policy->emergencies[i];
-        /* No clock is read here, because apply must decide alike on all members. A command closes
-         * an access that has expired. */
-        if (!emergency->is_open || strcmp(emergency->administrator, caller->user) != 0) {
-            continue;
-        }
-        SR_AUTO(sr_buf_close) struct sr_buf end = {0};
-        sr_append_prefix_end(sr_bytes_from(emergency->subject), &end);
-        struct sr_key_range subject =
-            range_of(sr_bytes_from(emergency->subject), sr_buf_bytes(&end));
-        if (test(&(struct sr_key_ranges){&subject, 1}, range)) {
-            return true;
-        }
-    }
-    return false;
-}
-
-/* An index lookup requires the permission for at least one of the index's keys, because even its
- * duration reveals whether a value exists. */
-bool sr_access_reads_any(struct sr_access *access, const Strongroom__Caller *caller,
-                         struct sr_bytes key, struct sr_bytes range_end)
-{
-    const struct key_set *sets = sets_of(access, caller);
-    const struct request request = request_of(key, range_end);
-    return sets != NULL &&
-           (overlaps(&sets[SR_RIGHT_READ], caller, &request) ||
-            has_emergency(access, caller, &request.range, sr_key_ranges_overlap)) &&
-           end_user_passes(access, sets, caller, SR_RIGHT_READ, &request, overlaps);
-}
-
-/* This and the next function serve calls that an administrator may make without a permission on the
- * keys. They bypass sr_access_permits, but the rules still bind them. */
-bool sr_access_needs_attribution(struct sr_access *access, const Strongroom__Caller *caller,
-                                 struct sr_bytes key, struct sr_bytes range_end)
-{
-    const struct key_set *sets = sets_of(access, caller);
-    const struct request request = request_of(key, range_end);
-    return sets != NULL && needs_attribution(sets, caller, &request);
-}
-
-bool sr_access_denies_end_user(struct sr_access *access, const Strongroom__Caller *caller,
-                               enum sr_right right, struct sr_bytes key, struct sr_bytes range_end)
-{
-    const struct key_set *sets = sets_of(access, caller);
-    const struct request request = request_of(key, range_end);
-    return sets != NULL && !end_user_passes(access, sets, caller, right, &request, contains);
-}
-
-bool sr_access_permits(struct sr_access *access, const Strongroom__Caller *caller,
-                       enum sr_right right, struct sr_bytes key, struct sr_bytes range_end)
-{
-    const struct key_set *sets = sets_of(access, caller);
-    const struct request request = request_of(key, range_end);
-    /* One role's demand for attribution overrides all grants, and an emergency access too. */
-    if (sets == NULL || needs_attribution(sets, caller, &request)) {
-        return false;
-    }
-    return (contains(&sets[right], caller, &request) ||
-            (right == SR_RIGHT_READ &&
-             has_emergency(access, caller, &request.range, sr_key_ranges_contain))) &&
-           end_user_passes(access, sets, caller, right, &request, contains);
-}
-
-bool sr_access_reads_pattern(struct sr_access *access, const Strongroom__Caller *caller,
-                             const char *pattern)
-{
-    const struct key_set *sets = caller != NULL ? sets_of(access, caller) : NULL;
-    if (sets == NULL) {
-        return false;
-    }
-    /* The keys of a pattern are not a range. So the caller needs the whole range that begins with
-     * the text before the first star, or a pattern of its own that matches the text. Only a star
-     * matches a star there, because no claim has one. */
-    const struct sr_bytes prefix = {(const uint8_t *)pattern, strcspn(pattern, "*")};
-    SR_AUTO(sr_buf_close) struct sr_buf end = {0};
-    sr_append_prefix_end(prefix, &end);
-    const struct request request = request_of(prefix, sr_buf_bytes(&end));
-    const struct key_set *readable = &sets[SR_RIGHT_READ];
-    bool is_readable = sr_key_ranges_contain(&readable->ranges, &request.range);
-    for (size_t i = 0, size = 0; !is_readable && i < readable->pattern_count; i++) {
-        is_readable =
-            sr_pattern_match(readable->patterns[i], claims_of(caller), sr_bytes_of(pattern), &size);
-    }
-    /* An emergency access does not count, because an index would outlast it. That index could
-     * reject the subject's later writes by their content, which the audit log would then show. */
-    return is_readable && !needs_attribution(sets, caller, &request) &&
-           end_user_passes(access, sets, caller, SR_RIGHT_READ, &request, contains);
-}
-
-/* An index or a compression dictionary reveals facts about the records of its pattern. Protected
- * records must not reach an administrator in that way. */
-bool sr_access_withholds(struct sr_access *access, const Strongroom__Caller *caller,
-                         const char *pattern)
-{
-    return access->users->enabled &&
-           sr_protected_keys_overlap_pattern(access->protected_keys, pattern) &&
-           !sr_access_reads_pattern(access, caller, pattern);
 }

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
  * Opens and closes emergency accesses, each of which lets one administrator read one subject
- * (decision 0218). storage/state/auth/access.c grants the reads.
+ * (decision 0218). storage/state/auth/permissions.c grants the reads.
  *
  * A subject is one person's records, which administrators normally cannot read. An emergency cannot
  * wait for a second administrator. Instead, the access is audited, fires an alert, and is limited
