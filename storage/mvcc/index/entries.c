@@ -457,30 +457,58 @@ static int put_counts(struct sr_lmdb *lmdb, MDB_txn *txn, const uint64_t counts[
                                  (struct sr_bytes){(const uint8_t *)&packed, sizeof(packed)}, err);
 }
 
-/* An empty @value deletes the row, if it exists. */
-static int write_row(struct sr_lmdb *lmdb, MDB_txn *txn, struct sr_bytes name,
-                     struct sr_bytes value, struct sr_err *err)
+/* A flush visits its rows in order. One cursor follows it, so that a row next to the previous one
+ * needs no search from the root, in which each comparison decrypts a block of a name. */
+struct flush {
+    struct sr_store *store;
+    MDB_txn *txn;
+    MDB_cursor *cursor;
+    struct sr_work deletions; /* of entries, until the rest is deferred */
+    bool has_tombstones;      /* false saves a search for each list */
+    struct sr_buf encrypted;  /* the value that is being written */
+};
+
+static void flush_close(struct flush *flush)
 {
-    SR_AUTO(sr_buf_close) struct sr_buf encrypted = {0};
+    mdb_cursor_close(flush->cursor);
+    sr_buf_close(&flush->encrypted);
+}
+
+/* Leaves @ret empty if there is no such row. */
+static int read_row(struct flush *flush, struct sr_bytes name, struct sr_buf *ret,
+                    struct sr_err *err)
+{
+    struct sr_idx_key buffer;
+    MDB_val row = sr_entries_encrypt_name(&flush->store->lmdb, name, &buffer);
+    MDB_val value = {0};
+    int code = mdb_cursor_get(flush->cursor, &row, &value, MDB_SET);
+    if (code != 0) {
+        return code == MDB_NOTFOUND ? SR_OK : sr_lmdb_failed(code, "read entries", err);
+    }
+    return sr_entries_decrypt(&flush->store->decryptor, flush->txn, bytes_of(row), bytes_of(value),
+                              ret, err);
+}
+
+/* An empty @value deletes the row, if it exists. */
+static int write_row(struct flush *flush, struct sr_bytes name, struct sr_bytes value,
+                     struct sr_err *err)
+{
+    struct sr_lmdb *lmdb = &flush->store->lmdb;
     struct sr_idx_key buffer;
     MDB_val row = sr_entries_encrypt_name(lmdb, name, &buffer);
     int code = 0;
     if (value.size == 0) {
-        code = sr_table_digest_delete(&lmdb->digests, SR_DIGEST_ENTRIES, txn, lmdb->entries, row);
+        code = sr_table_digest_delete(&lmdb->digests, SR_DIGEST_ENTRIES, flush->txn, lmdb->entries,
+                                      row);
     } else {
-        SR_TRY(
-            sr_value_encrypt(lmdb, txn, SR_DOMAIN_ENTRIES, bytes_of(row), value, &encrypted, err));
-        code = sr_table_digest_put(&lmdb->digests, SR_DIGEST_ENTRIES, txn, lmdb->entries, row,
-                                   sr_lmdb_val(sr_buf_bytes(&encrypted)));
+        sr_buf_clear(&flush->encrypted);
+        SR_TRY(sr_value_encrypt(lmdb, flush->txn, SR_DOMAIN_ENTRIES, bytes_of(row), value,
+                                &flush->encrypted, err));
+        code = sr_table_digest_put_near(&lmdb->digests, SR_DIGEST_ENTRIES, flush->cursor, row,
+                                        sr_lmdb_val(sr_buf_bytes(&flush->encrypted)));
     }
     return code == 0 || code == MDB_NOTFOUND ? SR_OK : sr_lmdb_failed(code, "write entries", err);
 }
-
-struct flush {
-    struct sr_store *store;
-    MDB_txn *txn;
-    struct sr_work deletions; /* of entries, until the rest is deferred */
-};
 
 /* A deferred list may name an entry that another record has taken since. */
 static int delete_entry(struct flush *flush, struct sr_bytes list_name, struct sr_bytes name,
@@ -491,7 +519,7 @@ static int delete_entry(struct flush *flush, struct sr_bytes list_name, struct s
     sr_work_spend(&flush->deletions, 1);
     SR_TRY(get_stored(&flush->store->decryptor, flush->txn, name, &key, err));
     return sr_bytes_equal(sr_entries_list_name(sr_buf_bytes(&key), &owner), list_name)
-               ? write_row(&flush->store->lmdb, flush->txn, name, (struct sr_bytes){0}, err)
+               ? write_row(flush, name, (struct sr_bytes){0}, err)
                : SR_OK;
 }
 
@@ -517,11 +545,8 @@ static int write_list(struct flush *flush, struct sr_bytes name, struct sr_bytes
     SR_AUTO(sr_buf_wipe) struct sr_buf buffer = {0};
     SR_AUTO(sr_buf_wipe) struct sr_buf tombstone = {0};
     struct sr_bytes tombstone_name = name_tombstone(name, &buffer);
-    SR_TRY(get_stored(&store->decryptor, flush->txn, name, &old, err));
-    /* A tombstone exists only beside a stored list, so a new record can usually skip this search.
-     * But remove_deferred must get rid of each tombstone that it finds, even if the list is lost.
-     */
-    if (old.size > 0 || store->entries.has_deferred) {
+    SR_TRY(read_row(flush, name, &old, err));
+    if (flush->has_tombstones) {
         SR_TRY(get_stored(&store->decryptor, flush->txn, tombstone_name, &tombstone, err));
     }
     /* The tombstone is about to be replaced. No row will then name the entries that only its
@@ -538,13 +563,31 @@ static int write_list(struct flush *flush, struct sr_bytes name, struct sr_bytes
         sr_buf_append_u8(&tombstone, (uint8_t)name.size);
         sr_buf_append(&tombstone, name.data, name.size);
         sr_buf_append(&tombstone, list.data, list.size);
-        return write_row(&store->lmdb, flush->txn, tombstone_name, sr_buf_bytes(&tombstone), err);
+        flush->has_tombstones = true;
+        return write_row(flush, tombstone_name, sr_buf_bytes(&tombstone), err);
     }
     if (tombstone.size > 0) {
-        SR_TRY(write_row(&store->lmdb, flush->txn, tombstone_name, (struct sr_bytes){0}, err));
+        SR_TRY(write_row(flush, tombstone_name, (struct sr_bytes){0}, err));
     }
     SR_TRY(delete_entries(flush, name, sr_buf_bytes(&old), list, (struct sr_bytes){0}, err));
-    return write_row(&store->lmdb, flush->txn, name, list, err);
+    return write_row(flush, name, list, err);
+}
+
+/* Sets flush->has_tombstones. If there are any, reads the first into @ret. */
+static int read_first_tombstone(struct flush *flush, struct sr_buf *ret, struct sr_err *err)
+{
+    struct sr_idx_key buffer;
+    MDB_val row = sr_entries_encrypt_name(&flush->store->lmdb,
+                                          (struct sr_bytes){&(uint8_t){TOMBSTONE_ID}, 1}, &buffer);
+    MDB_val value = {0};
+    /* Tombstones sort last, so any row here is one. */
+    int code = mdb_cursor_get(flush->cursor, &row, &value, MDB_SET_RANGE);
+    flush->has_tombstones = code == 0;
+    if (code != 0) {
+        return code == MDB_NOTFOUND ? SR_OK : sr_lmdb_failed(code, "read entries", err);
+    }
+    return sr_entries_decrypt(&flush->store->decryptor, flush->txn, bytes_of(row), bytes_of(value),
+                              ret, err);
 }
 
 /* Replaces the lists that have tombstones, as far as the deletions last. */
@@ -555,22 +598,11 @@ static int remove_deferred(struct flush *flush, struct sr_err *err)
     /* Each list costs one unit, so that lists without entries cannot make the loop unbounded. Each
      * round seeks the first tombstone again, because write_list has deleted the previous one. */
     for (;; sr_work_spend(&flush->deletions, 1)) {
-        struct sr_idx_key buffer;
-        MDB_val row = sr_entries_encrypt_name(
-            &store->lmdb, (struct sr_bytes){&(uint8_t){TOMBSTONE_ID}, 1}, &buffer);
-        MDB_val value = {0};
-        MDB_cursor *cursor = NULL;
-        int code = mdb_cursor_open(flush->txn, store->lmdb.entries, &cursor);
-        code = code == 0 ? mdb_cursor_get(cursor, &row, &value, MDB_SET_RANGE) : code;
-        mdb_cursor_close(cursor);
-        /* Tombstones sort last, so any row here is one. The flag requests another flush. */
-        store->entries.has_deferred = code == 0;
-        if (code != 0 || flush->deletions.left == 0) {
-            return code == 0 || code == MDB_NOTFOUND ? SR_OK
-                                                     : sr_lmdb_failed(code, "read entries", err);
+        SR_TRY(read_first_tombstone(flush, &tombstone, err));
+        store->entries.has_deferred = flush->has_tombstones; /* it requests another flush */
+        if (!flush->has_tombstones || flush->deletions.left == 0) {
+            return SR_OK;
         }
-        SR_TRY(sr_entries_decrypt(&store->decryptor, flush->txn, bytes_of(row), bytes_of(value),
-                                  &tombstone, err));
         struct sr_reader reader = sr_reader_of(tombstone.data, tombstone.size);
         struct sr_bytes name = sr_read_bytes(&reader, sr_read_u8(&reader));
         /* The row is authentic, so if it is not a tombstone, corruption has misdirected the
@@ -596,11 +628,21 @@ static bool is_listed(const struct sr_memtable *rows, const struct sr_memtable_e
 int sr_entries_write(struct sr_store *store, MDB_txn *txn, const struct sr_memtable *memtable,
                      struct sr_err *err)
 {
-    struct flush flush = {store, txn, {.left = store->options.memtable_entries_max}};
+    SR_AUTO(flush_close)
+    struct flush flush = {
+        .store = store, .txn = txn, .deletions = {.left = store->options.memtable_entries_max}};
+    int code = mdb_cursor_open(txn, store->lmdb.entries, &flush.cursor);
+    if (code != 0) {
+        return sr_lmdb_failed(code, "write entries", err);
+    }
+    SR_AUTO(sr_buf_wipe) struct sr_buf tombstone = {0};
     const struct sr_memtable *rows = memtable != NULL ? atomic_load(&memtable->entry_rows) : NULL;
     if (rows == NULL) {
         return remove_deferred(&flush, err);
     }
+    /* has_deferred cannot replace this search, because it is unset after a restart, and can be the
+     * result of an aborted transaction. */
+    SR_TRY(read_first_tombstone(&flush, &tombstone, err));
     /* LMDB has no history of entries. A view with an earlier sequence number that opens during
      * this flush must start again, so this precedes the commit (view.c). */
     atomic_store(&store->entries.flushing, memtable->entry_sequence);
@@ -612,7 +654,7 @@ int sr_entries_write(struct sr_store *store, MDB_txn *txn, const struct sr_memta
         if (row->key[0] == LIST_ID) {
             SR_TRY(write_list(&flush, sr_memtable_key(row), sr_memtable_value(row), err));
         } else if (is_listed(rows, row)) {
-            SR_TRY(write_row(&store->lmdb, txn, sr_memtable_key(row), sr_memtable_value(row), err));
+            SR_TRY(write_row(&flush, sr_memtable_key(row), sr_memtable_value(row), err));
         }
     }
     SR_TRY(remove_deferred(&flush, err));

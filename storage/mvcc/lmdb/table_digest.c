@@ -83,19 +83,29 @@ static uint64_t hash_row(const struct sr_table_digests *digests, enum sr_digest_
     return hash_bytes(digests, bytes, key.mv_size);
 }
 
-int sr_table_digest_put(struct sr_table_digests *digests, enum sr_digest_table table, MDB_txn *txn,
-                        MDB_dbi dbi, MDB_val key, MDB_val value)
+int sr_table_digest_put_near(struct sr_table_digests *digests, enum sr_digest_table table,
+                             MDB_cursor *cursor, MDB_val key, MDB_val value)
 {
     digests->sums[table] += hash_row(digests, table, key, value);
-    /* If the row exists, MDB_NOOVERWRITE returns its value, whose hash must be subtracted. A new
-     * row takes only this one search. */
+    /* If the row exists, MDB_NOOVERWRITE returns its value, whose hash must be subtracted. The
+     * cursor is then on that row, so either case takes only this one search. */
     MDB_val existing = value;
-    int code = mdb_put(txn, dbi, &key, &existing, MDB_NOOVERWRITE);
+    int code = mdb_cursor_put(cursor, &key, &existing, MDB_NOOVERWRITE);
     if (code != MDB_KEYEXIST) {
         return code;
     }
     digests->sums[table] -= hash_row(digests, table, key, existing);
-    return mdb_put(txn, dbi, &key, &value, 0);
+    return mdb_cursor_put(cursor, &key, &value, MDB_CURRENT);
+}
+
+int sr_table_digest_put(struct sr_table_digests *digests, enum sr_digest_table table, MDB_txn *txn,
+                        MDB_dbi dbi, MDB_val key, MDB_val value)
+{
+    MDB_cursor *cursor = NULL;
+    int code = mdb_cursor_open(txn, dbi, &cursor);
+    code = code == 0 ? sr_table_digest_put_near(digests, table, cursor, key, value) : code;
+    mdb_cursor_close(cursor);
+    return code;
 }
 
 int sr_table_digest_append(struct sr_table_digests *digests, enum sr_digest_table table,

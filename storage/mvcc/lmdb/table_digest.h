@@ -72,6 +72,10 @@ uint64_t sr_table_digest_link(const struct sr_table_digests *digests, MDB_val ke
  * a retry would count the row twice. */
 int sr_table_digest_put(struct sr_table_digests *digests, enum sr_digest_table table, MDB_txn *txn,
                         MDB_dbi dbi, MDB_val key, MDB_val value);
+/* The same through @cursor. If @key belongs in the cursor's page, no other page is searched, which
+ * suits rows that are written in order. */
+int sr_table_digest_put_near(struct sr_table_digests *digests, enum sr_digest_table table,
+                             MDB_cursor *cursor, MDB_val key, MDB_val value);
 /* The same for deleting a row. A missing row yields MDB_NOTFOUND, and changes nothing. */
 int sr_table_digest_delete(struct sr_table_digests *digests, enum sr_digest_table table,
                            MDB_txn *txn, MDB_dbi dbi, MDB_val key);

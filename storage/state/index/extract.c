@@ -80,19 +80,30 @@ struct sr_interval sr_index_interval(const Strongroom__V1__IndexStatus *index,
                                     : SR_NO_END};
 }
 
-void sr_index_append_head(struct sr_buf *out, const Strongroom__V1__IndexStatus *index,
-                          struct sr_bytes prefix)
+/* @scope_hash is empty for the entire index. A scope itself can be as long as a key, which would
+ * not fit into a name. */
+static void append_head(struct sr_buf *out, const Strongroom__V1__IndexStatus *index,
+                        struct sr_bytes scope_hash)
 {
-    struct sr_bytes scope = scope_of(index->keys, prefix);
     sr_buf_append_u8(out, (uint8_t)index->id);
-    if (scope.size > 0) {
+    if (scope_hash.size > 0) {
         sr_buf_append_u8(out, SR_ENTRY_SCOPED);
-        /* A scope can be as long as a key, which would not fit into a name. */
-        sr_entry_append_hash(out, scope);
+        sr_buf_append(out, scope_hash.data, scope_hash.size);
     } else {
         bool is_unique = index->unique && index->unique_within[0] == 0;
         sr_buf_append_u8(out, is_unique ? SR_ENTRY_UNIQUE : SR_ENTRY_SHARED);
     }
+}
+
+void sr_index_append_head(struct sr_buf *out, const Strongroom__V1__IndexStatus *index,
+                          struct sr_bytes prefix)
+{
+    SR_AUTO(sr_buf_wipe) struct sr_buf hash = {0};
+    struct sr_bytes scope = scope_of(index->keys, prefix);
+    if (scope.size > 0) {
+        sr_entry_append_hash(&hash, scope);
+    }
+    append_head(out, index, sr_buf_bytes(&hash));
 }
 
 /* ---- Records ---- */
@@ -108,6 +119,9 @@ struct extraction {
     size_t entries;         /* in all indexes so far */
     struct sr_buf name;     /* the one that is being built */
     struct sr_buf key_hash; /* empty until a name needs it */
+    /* The hash of this many bytes of the key. Most tuples and indexes have the same scope. */
+    size_t hashed_scope_size;
+    struct sr_buf scope_hash;
 };
 
 static void add_to_list(struct sr_buf *list, struct sr_bytes name)
@@ -151,6 +165,20 @@ static void add_name(struct extraction *extraction, struct sr_bytes tuple, bool 
     add_to_list(&extraction->names->list, sr_buf_bytes(&extraction->name));
 }
 
+/* Returns the hash of @scope, which is a prefix of the key, or nothing if that is empty. */
+static struct sr_bytes hash_scope(struct extraction *extraction, struct sr_bytes scope)
+{
+    if (scope.size == 0) {
+        return (struct sr_bytes){0};
+    }
+    if (scope.size != extraction->hashed_scope_size) {
+        extraction->hashed_scope_size = scope.size;
+        sr_buf_clear(&extraction->scope_hash);
+        sr_entry_append_hash(&extraction->scope_hash, scope);
+    }
+    return sr_buf_bytes(&extraction->scope_hash);
+}
+
 /* Adds an entry for each scope of the key, and one for the entire index. */
 static void add_entries(struct extraction *extraction, struct sr_bytes tuple, bool must_be_unique)
 {
@@ -158,7 +186,7 @@ static void add_entries(struct extraction *extraction, struct sr_bytes tuple, bo
     for (struct sr_bytes scope = extraction->key;; scope.size--) {
         scope = scope_of(extraction->index->keys, scope);
         sr_buf_clear(&extraction->name);
-        sr_index_append_head(&extraction->name, extraction->index, scope);
+        append_head(&extraction->name, extraction->index, hash_scope(extraction, scope));
         /* Narrower scopes need no claim, because each of their tuples also has this entry. */
         if (must_be_unique && scope.size == extraction->unique_scope.size) {
             add_claims(extraction, tuple);
@@ -250,6 +278,7 @@ void sr_index_extract(const Strongroom__V1__IndexStatus *const *indexes, size_t 
     ret->steps = extraction.document.steps;
     sr_buf_wipe(&extraction.name);
     sr_buf_wipe(&extraction.key_hash);
+    sr_buf_wipe(&extraction.scope_hash);
     sr_buf_wipe(&tuples.bytes);
 }
 
