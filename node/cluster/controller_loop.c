@@ -49,7 +49,7 @@ struct sr_controller_loop {
     struct sr_blob_task blobs;
     struct sr_erasure_task erasure;
     struct sr_audit_expiry audit_expiry;
-    struct sr_index_pacer index_pacer;
+    struct sr_index_task index_task;
     struct sr_policy_task policy;
     struct sr_key_fetchers key_fetchers;
     struct sr_worker worker;
@@ -308,7 +308,7 @@ static void *run(void *arg)
         uint64_t poll_ns = sr_clock_monotonic_ns() + POLL_MS * NS_PER_MS;
         next_reaction_ns = must_poll && poll_ns < next_round_ns ? poll_ns : next_round_ns;
         if (!sr_store_is_quarantined(loop->options.store)) {
-            sr_index_task_run(&loop->index_pacer, &loop->options, &loop->worker, next_reaction_ns);
+            sr_index_task_run(&loop->index_task, &loop->options, &loop->worker, next_reaction_ns);
         }
         /* This is not the worker's sleep, so a wakeup neither ends it nor gets lost in it. */
         uint64_t spent_ms = sr_clock_monotonic_ms() - started_ms;
@@ -343,6 +343,7 @@ void sr_controller_loop_stop(struct sr_controller_loop *loop)
     sr_key_fetchers_close(&loop->key_fetchers);
     sr_erasure_task_close(&loop->erasure);
     sr_audit_expiry_close(&loop->audit_expiry);
+    sr_index_task_close(&loop->index_task);
     sr_controller_free(loop->controller);
     sr_free(loop);
 }

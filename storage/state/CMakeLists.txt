@@ -21,7 +21,7 @@ strongroom_library(sr_state
         backup/predecessor.c backup/protection.c backup/remainder.c backup/successor.c backup/summary.c backup/used_targets.c
         audit/audit_apply.c audit/audit_offline.c audit/audit_sign.c audit/audit_state.c audit/audit_step.c
         index/build.c index/case_fold.c index/conflicts.c index/extract.c index/find.c index/spans.c index/tuples.c
-        index/update.c index/value.c index/derive.c index/rebuild.c
+        index/update.c index/value.c index/derive.c index/read_ahead.c index/rebuild.c
         kv/blob_command.c kv/compare.c kv/origin.c kv/revision.c kv/txn.c kv/txn_path.c kv/txn_read.c
         watch/events.c
         lease/lease.c lease/lease_access.c lease/lease_read.c lease/renewal.c

@@ -46,7 +46,6 @@
 #include "storage/state/policy/admission.h"
 #include "storage/state/policy/policy_state.h"
 #include "storage/state/policy/safeguards.h"
-#include "storage/state/policy_change/index_command.h"
 #include "storage/state/policy_change/policy_command.h"
 #include "storage/state/subject/subject_command.h"
 #include "storage/state/subject/subject_result.h"
@@ -188,10 +187,8 @@ static int dispatch(struct sr_change *change, const Strongroom__Command *command
     case STRONGROOM__COMMAND__OPERATION_COMPACTION:
         return apply_compaction(store, change->hash, command->compaction, err);
     case STRONGROOM__COMMAND__OPERATION_CLUSTER:
-        sr_index_note_maintenance(store);
         return apply_cluster(store, command, reply, err);
     case STRONGROOM__COMMAND__OPERATION_BACKUP:
-        sr_index_note_maintenance(store);
         return sr_backup_apply(store, change->hash, command->backup, err);
     case STRONGROOM__COMMAND__OPERATION_LEASE:
         /* The term lets apply ignore an expiry that an earlier leader has decided, because another
@@ -206,7 +203,6 @@ static int dispatch(struct sr_change *change, const Strongroom__Command *command
     case STRONGROOM__COMMAND__OPERATION_ERASURE:
         return sr_erasure_apply(change, command->erasure, command->wall_ms, reply, err);
     case STRONGROOM__COMMAND__OPERATION_POLICY:
-        sr_index_note_maintenance(store);
         return sr_policy_apply(change, command, reply, err);
     case STRONGROOM__COMMAND__OPERATION_CONTROL_INSTALL:
         return sr_control_install_apply(change, command, err);

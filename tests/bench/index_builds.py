@@ -1,11 +1,10 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Measures online index builds: their rate on an idle cluster, and their effect on clients.
+"""Measures the rate of online index builds on an idle cluster.
 
 The index has the field "subject", whose values are random, and which no other row uses.
 """
 
 import json
-import statistics
 import time
 
 from clusters import require
@@ -53,25 +52,3 @@ def idle_build(cluster, options):
     result = build_rate(cluster, records_shape(options)["keys"], 5 * options.seconds)
     drop_index(cluster)
     return result
-
-
-def latency_during_build(cluster, options, **load):
-    """The value is the p99 of audited gets, divided by that just before the build."""
-    records(cluster, options, "get", 1)
-    nodes = cluster.leader_first()
-    load.update(records_shape(options), user="care", milliseconds=options.seconds * 2000)
-    normal = cluster.load("get", nodes, **load)
-    first = cluster.index_field(FIELD, waits=False)
-    during = cluster.load("get", nodes, **load)
-    last = status(cluster)
-    drop_index(cluster)
-    require(last["state"] == "building", "the build ended before the measurement; use a larger --scale")
-    time.sleep(options.settle)
-    rates = cluster.filled.setdefault(("rates", load["clients"]), [])
-    rates.append(during["calls"] / normal["calls"])
-    return {
-        "value": during["p99_ms"] / normal["p99_ms"],
-        "note": (
-            f"{statistics.median(rates):.0%} of their rate; builds {(last['records'] - first['records']) / during['seconds']:,.0f}/s"
-        ),
-    }

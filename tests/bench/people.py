@@ -15,7 +15,7 @@ import shutil
 import time
 
 from clusters import NEW, RESTORED, read_into_cache, require, run
-from index_builds import build_rate, drop_index
+from index_builds import FIELD, build_rate, drop_index, status
 from postgres import Postgres
 from scale import identifier
 
@@ -232,3 +232,21 @@ def new_member(cluster, options):
 def build(cluster, options):
     """Runs last, because it leaves its index."""
     return build_rate(cluster, prepare(cluster, options)["keys"], 15 * options.seconds)
+
+
+def build_beside_gets(cluster, options, **load):
+    """The value is the rate of the build. The note compares the audited gets with those just before it."""
+    shape = prepare(cluster, options)
+    load.update(shape, milliseconds=options.seconds * 2000)
+    normal = cluster.load("get", **load)
+    first = cluster.index_field(FIELD, waits=False)
+    during = cluster.load("get", **load)
+    last = status(cluster)
+    require(last["state"] == "building", "the build ended before the measurement; use a larger --scale")
+    return {
+        "value": (last["records"] - first["records"]) / during["seconds"],
+        "note": (
+            f"gets: p99 {during['p99_ms']:.2g} ms, {during['p99_ms'] / normal['p99_ms']:.1f} times normal; "
+            f"{during['calls'] / normal['calls']:.0%} of their rate"
+        ),
+    }

@@ -17,7 +17,7 @@ import typing
 import people
 from bulk import NODE_MIB, export, revert
 from clusters import BUILD, NEW, RESTORED, VOTERS, Load, Strongroom, evict_from_cache, read_into_cache, require, run
-from index_builds import idle_build, latency_during_build
+from index_builds import idle_build
 from patients import patients
 from python_clients import python_calls
 from record_size import record_bytes
@@ -63,14 +63,14 @@ OWN_TABLES = {
     "tokens": (),
 }
 BUILD_LOADS = {
-    "build-p99-light": ("100 per second", {"clients": 8, "rate": 100}),
-    "build-p99-1": ("1 client", {"clients": 1}),
-    "build-p99": ("64 clients", {"clients": 64}),
+    "people-build-light": ("100 audited gets per second", {"clients": 8, "rate": 100}),
+    "people-build-1": ("the audited gets of 1 client", {"clients": 1}),
+    "people-build-64": ("the audited gets of 64 clients", {"clients": 64}),
 }
 # The rows that a system does not run.
 OMITTED = {
     "etcd": {"get-at", "shares"},
-    "before": {"get-at", "shares", "people-small", *BUILD_LOADS},
+    "before": {"get-at", "shares", "people-small"},
     "PostgreSQL": {"people-small", "people-test", "people-rotation", "people-member", "build", *BUILD_LOADS},
 }
 LARGE_KEYS, HISTORY_EVENTS = 534_000, 150_000
@@ -487,10 +487,6 @@ ROWS = {
         for suffix, clients, who in (("-1", 1, "1 client"), ("", 64, "64 clients"))
     },
     "build": row("indexes", "online index build on an idle cluster, records", "/s", idle_build, once=True),
-    **{
-        name: row("indexes", f"p99 of audited gets during a build, {who}", "times normal", latency_during_build, **load)
-        for name, (who, load) in BUILD_LOADS.items()
-    },
     "patient-1": row("patients", "a patient of 250 resources, 1 client", "/s", patients, clients=1),
     "patient": row("patients", "a patient of 250 resources, 4 clients", "/s", patients, clients=4),
     "people-backup": row("people", "full backup", "s", people.backup, once=True),
@@ -502,6 +498,10 @@ ROWS = {
     "people-member": row("people", "new member, until a lookup succeeds", "s", people.new_member, once=True),
     "people-rotation": row("people", "data key rotation", "s", people.rotation, once=True),
     "people-build": row("people", "online build of a third index, records", "/s", people.build, once=True),
+    **{
+        name: row("people", f"the same beside {who}", "/s", people.build_beside_gets, once=True, **load)
+        for name, (who, load) in BUILD_LOADS.items()
+    },
     "blob-put": row("blobs", "blob upload, 1 client", "MiB/s", blobs, verb="put"),
     "blob-get": row("blobs", "blob download, 1 client", "MiB/s", blobs, verb="get"),
     "export": row("bulk", "export of 1 million records", "/s", export, once=True),

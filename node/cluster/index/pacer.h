@@ -18,23 +18,23 @@
 struct sr_index_sample {
     uint64_t now_ns; /* monotonic */
     uint64_t applied_index;
-    uint64_t client_entries;          /* applied so far, without steps; may be briefly too low */
-    uint64_t apply_ns;                /* spent on applying all entries so far */
-    uint64_t read_rounds;             /* so far, for the linearizable reads of all members */
     uint64_t followers_applied_index; /* the lowest; UINT64_MAX: there is no follower */
     bool awaits_flush;                /* further steps would soon make apply wait for a flush */
 };
 
+/* A step that this node has proposed and applied. */
+struct sr_index_step {
+    uint32_t cost;
+    uint64_t proposed_ns; /* monotonic */
+    uint64_t apply_ns;    /* how long apply took for it */
+};
+
 /* Initialize to zero. */
 struct sr_index_pacer {
-    struct sr_index_sample sample; /* the latest */
-    /* Moving averages of the clients' activity, for each second. */
-    double entry_rate, read_rate;
-    uint64_t active_until_ns; /* clients count as active until then */
-    /* The last step: its cost, how long apply took for it, and when it ended. */
-    uint32_t step_cost;
-    uint64_t step_ns, step_end_ns;
-    uint64_t commit_ns;                           /* the rest of the time since its proposal */
+    struct sr_index_step step; /* the last one */
+    uint64_t step_end_ns;
+    uint64_t pause_ns;  /* after it */
+    uint64_t commit_ns; /* the moving average of a step's time outside apply */
     uint64_t step_indexes[SR_INDEX_PACER_WINDOW]; /* applied after the last steps, oldest first */
 };
 
@@ -44,12 +44,11 @@ struct sr_index_pace {
     uint64_t wait_ns; /* take another sample after this time */
 };
 
-/* Updates the clients' activity from what has happened since the previous sample. */
-void sr_index_pacer_observe(struct sr_index_pacer *pacer, struct sr_index_sample sample);
-/* The same for the first sample after a step of @cost, on which apply has spent @step_ns. */
-void sr_index_pacer_record(struct sr_index_pacer *pacer, struct sr_index_sample sample,
-                           uint32_t cost, uint64_t step_ns);
-/* Returns what to do at the time of the latest sample. */
-struct sr_index_pace sr_index_pacer_next(const struct sr_index_pacer *pacer);
+/* Records @step, with the first @sample after it. */
+void sr_index_pacer_record(struct sr_index_pacer *pacer, struct sr_index_step step,
+                           struct sr_index_sample sample);
+/* Returns what to do at the time of @sample. */
+struct sr_index_pace sr_index_pacer_next(const struct sr_index_pacer *pacer,
+                                         struct sr_index_sample sample);
 
 #endif

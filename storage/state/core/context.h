@@ -66,8 +66,6 @@ struct sr_apply_context {
      * they are for other threads, and affect no result. */
     _Atomic uint64_t index_step_ns;
     _Atomic uint64_t index_step_flush; /* the log index that should be durable before the next */
-    _Atomic uint64_t maintenance_entries;
-    uint64_t maintenance_index; /* the last entry that was counted there */
     /* How often members have requested the keys of each issuer. These affect no result either. */
     _Atomic uint64_t key_requests[SR_ISSUERS_MAX];
 };

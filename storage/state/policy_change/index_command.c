@@ -74,24 +74,6 @@ bool sr_index_awaits_flush(const struct sr_store *store)
     return sr_store_durable_index(store) < atomic_load(&store->apply_context->index_step_flush);
 }
 
-void sr_index_note_maintenance(struct sr_store *store)
-{
-    struct sr_apply_context *context = store->apply_context;
-    uint64_t index = sr_store_applied_index(store) + 1;
-    if (context->maintenance_index != index) {
-        context->maintenance_index = index;
-        atomic_fetch_add(&context->maintenance_entries, 1);
-    }
-}
-
-uint64_t sr_index_client_entries(const struct sr_store *store)
-{
-    /* An entry is counted before it is published. In this order, it never passes for a client's. */
-    uint64_t applied = sr_store_applied_index(store);
-    uint64_t maintenance = atomic_load(&store->apply_context->maintenance_entries);
-    return applied > maintenance ? applied - maintenance : 0;
-}
-
 void sr_index_describe_create(const struct sr_policy_step *step,
                               const Strongroom__V1__PendingAction *action)
 {

@@ -44,13 +44,6 @@ int sr_index_continue(struct sr_policy_step *step, size_t cost);
  * it has nearly filled the memtable while the previous one is still being flushed. */
 uint64_t sr_index_step_ns(const struct sr_store *store);
 bool sr_index_awaits_flush(const struct sr_store *store);
-/* Counts the current log entry as *maintenance*. Even a cluster without clients has such entries
- * every few seconds, as for a backup's claim or a grace period, and a build does not yield to them.
- */
-void sr_index_note_maintenance(struct sr_store *store);
-/* Any thread. Returns the number of the other entries, plus a constant. It can be briefly too low.
- */
-uint64_t sr_index_client_entries(const struct sr_store *store);
 
 /* These add a pending @action to the audit entry, and carry it out. The indexes may have changed
  * since the request, so carrying it out can be rejected. Describing is separate because a

@@ -18,6 +18,7 @@ strongroom_test(retained_history history/test_retention.c sr_archive LABELS sing
 strongroom_test(legal_holds history/test_holds.c sr_archive LABELS bulky unsanitized)
 strongroom_test(compression kv/test_compression.c sr_archive LABELS single-threaded)
 strongroom_test(index_rebuild index/test_rebuild.c storage_faults)
+strongroom_test(index_read_ahead index/test_read_ahead.c sr_archive)
 strongroom_test(state_index index/test_index.c sr_archive LABELS single-threaded)
 strongroom_test(index_fields index/test_fields.c sr_archive LABELS single-threaded)
 strongroom_test(index_json_record index/test_json_record.c sr_archive LABELS single-threaded)
