@@ -56,9 +56,8 @@ def measure_command(cluster, count, *words):
         while concurrent.futures.wait([command], timeout=0.01).not_done:
             node_mib = max(node_mib, cluster.memory_mib(1))
     seconds, output = time.monotonic() - started, command.result()
-    require(node_mib <= NODE_MIB, f"the node used {node_mib:.0f} MiB")
     note = f"peak memory: node {node_mib:.0f} MiB, command {int(peak_file.read_text()) / 1024:.0f} MiB"
-    return {"value": count / seconds, "note": note}, output
+    return {"value": count / seconds, "note": note, "node_mib": node_mib}, output
 
 
 def measure_sql(cluster, count, *statements):
@@ -68,8 +67,14 @@ def measure_sql(cluster, count, *statements):
 
 
 def export(cluster, options):
+    result = export_records(cluster, fill(cluster, options))
+    require(result.get("node_mib", 0) <= NODE_MIB, f"the node used more than {NODE_MIB} MiB")
+    return result
+
+
+def export_records(cluster, count):
     """Both systems send the records over TLS to a client, which writes and syncs a file."""
-    count, path = fill(cluster, options), cluster.dir / "export"
+    path = cluster.dir / "export"
     if isinstance(cluster, Postgres):
         result = {
             **measure_sql(cluster, count, rf"\copy records TO '{path}'", rf"\! sync '{path}'"),
@@ -102,6 +107,7 @@ def revert(cluster, options):
     words = "revert", "person/", "--min-revision", first, "--max-revision", put_all(cluster, shape), "--json"
     time.sleep(options.settle)
     result, output = measure_command(cluster, count, *words)
+    require(result["node_mib"] <= NODE_MIB, f"the node used more than {NODE_MIB} MiB")
     require(
         json.loads(output)["rewritten"] == count == json.loads(cluster.call(*words, "--dry-run"))["unchanged"],
         "a record was not reverted",

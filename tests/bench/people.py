@@ -111,13 +111,13 @@ def measure_cost(cluster, result):
 
 
 @contextlib.contextmanager
-def memory_limit(mib):
+def memory_limit(mib, name="node"):
     """Yields the words that run a command in a cgroup with @mib, which includes its page cache. Needs root."""
     own = re.search(r"(?m)^\d+:memory:(.*)", pathlib.Path("/proc/self/cgroup").read_text())
     if own is None:  # version 2 of cgroups, whose tree belongs to systemd
         yield ["systemd-run", "--quiet", "--scope", f"--property=MemoryMax={mib}M", "--property=MemorySwapMax=0"]
         return
-    group = pathlib.Path(f"/sys/fs/cgroup/memory{own[1]}/strongroom-bench-{os.getpid()}")
+    group = pathlib.Path(f"/sys/fs/cgroup/memory{own[1]}/strongroom-bench-{os.getpid()}-{name}")
     group.mkdir()
     try:
         (group / "memory.limit_in_bytes").write_text(f"{mib}M")
@@ -230,7 +230,7 @@ def new_member(cluster, options):
 
 
 def build(cluster, options):
-    """Runs last, because it leaves its index."""
+    """It leaves its index, so it runs after the rows that copy the store."""
     return build_rate(cluster, prepare(cluster, options)["keys"], 15 * options.seconds)
 
 

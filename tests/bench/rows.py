@@ -15,6 +15,7 @@ import time
 import typing
 
 import people
+import transfers
 from bulk import NODE_MIB, export, revert
 from clusters import BUILD, NEW, RESTORED, VOTERS, Load, Strongroom, evict_from_cache, read_into_cache, require, run
 from index_builds import idle_build
@@ -71,7 +72,15 @@ BUILD_LOADS = {
 OMITTED = {
     "etcd": {"get-at", "shares"},
     "before": {"get-at", "shares", "people-small"},
-    "PostgreSQL": {"people-small", "people-test", "people-rotation", "people-member", "build", *BUILD_LOADS},
+    "PostgreSQL": {
+        "people-small",
+        "people-test",
+        "people-rotation",
+        "people-member",
+        "people-export-p99",
+        "build",
+        *BUILD_LOADS,
+    },
 }
 LARGE_KEYS, HISTORY_EVENTS = 534_000, 150_000
 STEADY_RATE, COMPACTION_INTERVAL_S = 6000, 15
@@ -489,6 +498,15 @@ ROWS = {
     "build": row("indexes", "online index build on an idle cluster, records", "/s", idle_build, once=True),
     "patient-1": row("patients", "a patient of 250 resources, 1 client", "/s", patients, clients=1),
     "patient": row("patients", "a patient of 250 resources, 4 clients", "/s", patients, clients=4),
+    "people-size": row("people", "a record with its index entries", "B", transfers.record_bytes, once=True),
+    "people-export": row("people", "export, records", "/s", transfers.export, once=True),
+    "people-export-p99": row(
+        "people",
+        "p99 of audited gets during an uncached export",
+        "ms",
+        transfers.gets_during_uncached_export,
+        once=True,
+    ),
     "people-backup": row("people", "full backup", "s", people.backup, once=True),
     "people-restore": row("people", "restore, until a lookup succeeds", "s", people.restore, once=True),
     "people-small": row(
@@ -502,6 +520,7 @@ ROWS = {
         name: row("people", f"the same beside {who}", "/s", people.build_beside_gets, once=True, **load)
         for name, (who, load) in BUILD_LOADS.items()
     },
+    "people-import": row("people", "import of new subjects, records", "/s", transfers.import_records, once=True),
     "blob-put": row("blobs", "blob upload, 1 client", "MiB/s", blobs, verb="put"),
     "blob-get": row("blobs", "blob download, 1 client", "MiB/s", blobs, verb="get"),
     "export": row("bulk", "export of 1 million records", "/s", export, once=True),
