@@ -400,3 +400,17 @@ def test_the_purpose_of_a_range_beyond_the_person_is_withheld(office):
     _, archive = archive_without(office, "vic")
     assert {"Read", "Write"} <= {line["request"] for line in lines_of(archive, "access")}
     assert "enquiry" not in text_of(archive)
+
+
+def test_the_check_reports_xml_that_json_has_escaped(office):
+    def message(type):
+        return json.dumps({"message": f'<{type} xmlns="http://hl7.org/fhir"></{type}>'})
+
+    numbered = message("Observation").replace("<", r"\u003C").replace(">", r"\u003E").replace(r"\"", r"\u0022")
+    for person, type, value in (
+        ("yan", "Condition", message("Condition").replace("/", r"\/")),
+        ("zia", "Observation", numbered),
+    ):
+        office.cluster.call(None, "kv/put", client="app", key=f"person/{person}/inbox/1".encode(), value=value.encode())
+        dana, _ = archive_without(office, person)
+        assert [kind for kind, _ in dana.rows("Records within files")] == [type]

@@ -19,7 +19,7 @@ const ENCODED = /^\s*(%PDF|\{\\rtf)|<img\b|quoted-printable/i;
 // In the data file, a resource that is a unit has plain quotes. One within a string has escaped ones.
 const RESOURCE = /(\\*)"resourceType\\*"(?:\s|\\+[nrt])*:(?:\s|\\+[nrt])*\\*"(\w+)/g;
 // In XML, a resource is the only element of FHIR whose name starts with a capital. Those in a Bundle do not repeat the namespace.
-const XML_NAMESPACE = /xmlns(:\w+)?\s*=\s*\\*["']http:\/\/hl7\.org\/fhir/;
+const XML_NAMESPACE = /xmlns(:\w+)?\s*=\s*["']http:\/\/hl7\.org\/fhir/;
 const XML_RESOURCE = /<(?:\w+:)?([A-Z][A-Za-z]+)[\s>\\]/g;
 
 function wordsOf(text) {
@@ -53,6 +53,14 @@ class Phrases {
 const withoutEscapes = (text) =>
   text.replace(/\\(?:u([\da-fA-F]{4})|[nrt\\])/g, (_, code) => (code ? String.fromCharCode(parseInt(code, 16)) : " "));
 
+/** Returns `text` without the escapes that JSON can put into XML, also in a string within a string. Some encoders escape each slash,
+ * and others write angle brackets and quotes as numbers. */
+const markupOf = (text) =>
+  text.replace(
+    /\\{1,15}(?:u([\da-fA-F]{4})|(["/]))/g,
+    (_, code, plain) => plain ?? String.fromCharCode(parseInt(code, 16)),
+  );
+
 /** Returns the ways to read `text`, whose format is unknown. A tag can separate words, be within one, or have some in attributes. */
 function readingsOf(text) {
   const short = text.replace(BASE64, " ");
@@ -81,8 +89,9 @@ async function searchFile(blob, phrases, isData) {
     if (BINARY.test(text)) return { ...result, hasEncoded: true };
     result.hasEncoded ||= ENCODED.test(text) || text.search(BASE64) >= 0;
     for (const [, escape, type] of text.matchAll(RESOURCE)) if (escape || !isData) result.types.add(type);
-    hasXml ||= XML_NAMESPACE.test(text);
-    if (hasXml) for (const [, type] of text.matchAll(XML_RESOURCE)) result.types.add(type);
+    const markup = markupOf(text);
+    hasXml ||= XML_NAMESPACE.test(markup);
+    if (hasXml) for (const [, type] of markup.matchAll(XML_RESOURCE)) result.types.add(type);
     for (const reading of readingsOf(text)) phrases.find(wordsOf(reading), result.found);
   }
   return result;
