@@ -31,6 +31,8 @@ static bool is_final_star(const char *pattern, const char *at)
 
 /* ---- The text of a pattern ---- */
 
+static const char no_claim_rule[] = "only a grant can have a claim: use a star instead";
+
 bool sr_pattern_is_meant(const char *text)
 {
     return strpbrk(text, "*{") != NULL;
@@ -46,7 +48,7 @@ const char *sr_pattern_check(const char *text, bool allows_claims)
     for (const char *at = text; *at != 0; at++) {
         size_t size = wildcard_size(text, at, true);
         if (size > 1 && !allows_claims) {
-            return "only a grant can have a claim: use a star instead";
+            return no_claim_rule;
         }
         if (size == 0 && *at == '*') {
             return "a star must be a whole segment that a slash follows, as in tenant/*/person/; "
@@ -56,6 +58,18 @@ const char *sr_pattern_check(const char *text, bool allows_claims)
             return "a claim must be a whole segment that a slash follows, as in tenant/{org}/";
         }
         at += size;
+    }
+    return NULL;
+}
+
+const char *sr_pattern_check_no_claim(const char *text)
+{
+    for (const char *at = strchr(text, '{'); at != NULL; at = strchr(at + 1, '{')) {
+        const char *end = at + 1 + strcspn(at + 1, "{}*");
+        if ((at == text || at[-1] == '/') && end > at + 1 && end[0] == '}' &&
+            (end[1] == '/' || end[1] == 0)) {
+            return no_claim_rule;
+        }
     }
     return NULL;
 }

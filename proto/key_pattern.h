@@ -23,6 +23,10 @@
 bool sr_pattern_is_meant(const char *text);
 /* Returns the rule that the pattern @text violates, or NULL. */
 const char *sr_pattern_check(const char *text, bool allows_claims);
+/* Returns the rule that @text violates if one of its segments is a claim, even the last one, or
+ * NULL. It serves the patterns that have no caller, where a claim would match only its own braces.
+ */
+const char *sr_pattern_check_no_claim(const char *text);
 
 /* Returns the part of @pattern before its first wildcard, which borrows from it. */
 struct sr_bytes sr_pattern_prefix(const char *pattern, bool allows_claims);

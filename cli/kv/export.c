@@ -14,6 +14,7 @@
 #include "cli/kv/records.h"
 #include "cli/util/outfile.h"
 #include "proto/access_change.h"
+#include "proto/key_pattern.h"
 #include "proto/subject.h"
 
 /* Sets the range to the longer of PREFIX and the pattern's start. The caller needs the permission
@@ -27,6 +28,10 @@ static int choose_range(struct range_export *export)
     if (option_is_set(ctx, "--keys") && !sr_key_pattern_is_valid(export->pattern)) {
         return command_usage(ctx, "--keys: must be a pattern such as 'person/*/Patient', in which "
                                   "a star is an entire segment before a slash");
+    }
+    const char *rule = sr_pattern_check_no_claim(export->pattern);
+    if (rule != NULL) {
+        return command_usage(ctx, "--keys: %s", rule);
     }
     if (memcmp(prefix.data, literal.data,
                prefix.size < literal.size ? prefix.size : literal.size) != 0) {

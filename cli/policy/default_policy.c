@@ -13,6 +13,7 @@
 #include "cli/core/command.h"
 #include "cli/util/output.h"
 #include "proto/access_change.h"
+#include "proto/key_pattern.h"
 #include "proto/limits.h"
 #include "proto/member.h"
 #include "proto/subject.h"
@@ -60,6 +61,10 @@ static int parse_list(const struct command_context *ctx, const char *name, bool 
                                  "%s: a pattern ends with a slash, and a star must be an entire "
                                  "segment, as in 'person/*/'",
                                  name);
+        }
+        const char *rule = sr_pattern_check_no_claim(value);
+        if (rule != NULL) {
+            return command_usage(ctx, "%s: %s", name, rule);
         }
         list->items[list->count++] = value;
     }

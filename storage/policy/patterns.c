@@ -74,14 +74,13 @@ static struct survey survey_of(const struct sr_policy *policy)
 static int reject_claim(const struct sr_config_source *source, const char *pattern,
                         const char *list, unsigned number, struct sr_err *err)
 {
-    const char *rest = pattern;
-    struct sr_bytes name;
+    const char *rule = sr_pattern_check_no_claim(pattern);
     char path[SR_CONFIG_PATH_MAX];
-    if (!sr_pattern_next_claim(&rest, &name)) {
+    if (rule == NULL) {
         return SR_OK;
     }
     (void)snprintf(path, sizeof(path), "%s[%u]", list, number);
-    return sr_config_reject(source, err, path, "%s", sr_pattern_check(pattern, false));
+    return sr_config_reject(source, err, path, "%s", rule);
 }
 
 /* These settings have always been patterns, in which braces are ordinary characters. */
@@ -122,6 +121,7 @@ int sr_policy_load_patterns(const struct sr_config_source *source, struct sr_pol
 
 int sr_policy_check_notation(const struct sr_policy *policy, struct sr_err *err)
 {
+    SR_TRY(reject_other_claims(&(struct sr_config_source){0}, policy, err));
     const struct survey survey = survey_of(policy);
     return policy->notation == NULL && survey.pattern_path[0] != 0
                ? sr_err_set(err, SR_INVALID,

@@ -8,12 +8,15 @@
  */
 #include "node/api/index/index.h"
 
+#include <stdio.h>
+
 #include "node/api/audit/audit.h"
 #include "node/api/auth/auth.h"
 #include "node/api/core/shares.h"
 #include "node/api/policy/describe_access.h"
 #include "node/api/policy/policy.h"
 #include "proto/command.h"
+#include "proto/key_pattern.h"
 #include "proto/message.h"
 #include "proto/rejection.h"
 #include "storage/policy/index_definition.h"
@@ -220,7 +223,17 @@ static void handle_find(struct sr_api *api, struct sr_call *call, ProtobufCMessa
 
 static void handle_create(struct sr_api *api, struct sr_call *call, ProtobufCMessage *message)
 {
-    unsigned level = sr_index_feature_level((const Strongroom__V1__IndexCreateRequest *)message);
+    const Strongroom__V1__IndexCreateRequest *request = (const void *)message;
+    /* Apply cannot check this, because release 0.9.0 accepts such an index, and may have one. */
+    const char *rule = sr_pattern_check_no_claim(request->keys);
+    if (rule != NULL) {
+        char text[SR_ERR_TEXT_MAX];
+        (void)snprintf(text, sizeof(text), "%s: keys: %s", sr_api_error_text(SR_API_INDEX_INVALID),
+                       rule);
+        sr_call_fail(call, SR_API_INDEX_INVALID, text);
+        return;
+    }
+    unsigned level = sr_index_feature_level(request);
     /* A member of an earlier release would stop at a command with a field that it does not know. */
     if (level > 1 && level > sr_store_feature_level(api->env->store)) {
         sr_call_fail_api(call, SR_API_UPGRADE_INCOMPLETE);

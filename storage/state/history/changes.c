@@ -16,6 +16,7 @@
 #include "storage/state/history/changes.h"
 
 #include "proto/access_change.h"
+#include "proto/key_pattern.h"
 #include "proto/message.h"
 #include "proto/rejection.h"
 #include "proto/subject.h"
@@ -279,7 +280,8 @@ static int fill(struct page *page, struct sr_err *err)
 int sr_changes_page(const Strongroom__V1__ChangesRequest *request, struct sr_view *view,
                     struct sr_buf *body, struct sr_err *err)
 {
-    if (*request->pattern != 0 && !sr_key_pattern_is_valid(request->pattern)) {
+    if (*request->pattern != 0 && (!sr_key_pattern_is_valid(request->pattern) ||
+                                   sr_pattern_check_no_claim(request->pattern) != NULL)) {
         return sr_reject(err, SR_API_EXPORT_PATTERN);
     }
     SR_AUTO(sr_feed_position_close) struct sr_feed_position position = {0};

@@ -24,6 +24,7 @@
 #include "storage/state/history/export.h"
 
 #include "proto/access_change.h"
+#include "proto/key_pattern.h"
 #include "proto/message.h"
 #include "proto/rejection.h"
 #include "proto/subject.h"
@@ -335,7 +336,8 @@ static enum sr_api_error check_request(const struct page *page, const struct sr_
     if (request->since_revision < 0 || request->since_revision > page->revision) {
         return SR_API_REVISION_BOUNDS;
     }
-    if (*request->pattern != 0 && !sr_key_pattern_is_valid(request->pattern)) {
+    if (*request->pattern != 0 && (!sr_key_pattern_is_valid(request->pattern) ||
+                                   sr_pattern_check_no_claim(request->pattern) != NULL)) {
         return SR_API_EXPORT_PATTERN;
     }
     /* Only the interval is authorized. */

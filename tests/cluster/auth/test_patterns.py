@@ -95,6 +95,7 @@ def test_an_entry_that_is_not_the_pattern_it_seems_is_rejected(cluster):
         ({"access": care(read=["tenant/{org}"])}, "a claim must be a whole segment"),
         ({"erasure": {"subjects": ["person/*/", "tenant/{org}/*/"]}}, "erasure.subjects[1]: only a grant"),
         ({"storage": {"retention": [{"keys": "tenant/{org}/", "period": "1d"}]}}, "storage.retention[0]: only a"),
+        ({"indexes": [{"name": "a", "keys": "person/*/{type}", "fields": [{"paths": ["$.a"]}]}]}, "indexes[0]: only a"),
     ):
         done = request(cluster, **sections)
         assert done.returncode != 0 and expected in done.stderr, done.stderr
@@ -103,6 +104,9 @@ def test_an_entry_that_is_not_the_pattern_it_seems_is_rejected(cluster):
         ("role require-attribution care person/* --prefix", "a prefix needs no star at its end"),
         ("role require-attribution care person/", "add --prefix"),
         ("role grant-permission care read tenant/{org}/", "a pattern needs --prefix"),
+        ("index create nhs --keys tenant/{org}/person/*/Patient --field $.nhs --unique", "keys: only a grant"),
+        ("index create nhs --keys person/*/{type} --field $.nhs --unique", "keys: only a grant"),
+        ("export --keys tenant/{org}/", "--keys: only a grant"),
     ):
         assert expected in cluster.error("root", line)
 
@@ -112,3 +116,13 @@ def test_a_client_that_does_not_know_patterns_cannot_store_a_literal_star(one_no
     settings = (b"audit.enabled", b"true"), (b"audit.read_prefixes[0]", PEOPLE.encode())
     packed = b"".join(text(1, text(1, path) + text(2, value)) for path, value in settings)
     assert "needs the setting `notation: patterns`" in send(one_node.nodes[0], "Policy/Apply", packed)
+
+
+def test_the_api_rejects_a_claim_outside_a_grant(one_node):
+    one_node.start()
+    [node] = one_node.nodes
+    subjects = text(1, text(1, b"erasure.subjects[0]") + text(2, b"tenant/{org}/*/"))
+    assert "only a grant can have a claim" in send(node, "Policy/Apply", subjects)
+    for method in "History/Export", "History/Changes":
+        assert send(node, method, text(1, b"t") + text(2, b"u") + text(3, b"tenant/*/")) == "ok"
+        assert "not a key pattern" in send(node, method, text(1, b"t") + text(2, b"u") + text(3, b"tenant/{org}/"))
