@@ -164,7 +164,7 @@ static size_t txn_ops_max(struct sr_store *store)
 static uint64_t grantor_of(struct sr_store *store, const Strongroom__Command *command)
 {
     return sr_users_auth_enabled(store) && command->user != NULL
-               ? sr_lease_grantor(store->apply_context->access, command->user)
+               ? sr_lease_grantor(store->apply_context->access, command)
                : 0;
 }
 

@@ -12,13 +12,20 @@
 #include "node/api/core/request_id.h"
 
 #include "base/siphash.h"
+#include "proto/attribution.h"
 #include "proto/message.h"
 #include "storage/encryption/aead.h"
 
 /* Each derivation includes its purpose, so that the results for the same input are independent. The
  * letters are arbitrary, but must be the same on all nodes and in all versions, or a retry would
  * not be recognized. */
-enum purpose { STORED_ID = 'I', DIGEST = 'D', TAGGED_DIGEST = 'T', SALT = 'S' };
+enum purpose {
+    STORED_ID = 'I',
+    DIGEST = 'D',
+    TAGGED_DIGEST = 'T',
+    END_USER_DIGEST = 'E',
+    SALT = 'S'
+};
 
 static uint64_t derive(const struct sr_call *call, enum purpose purpose, uint64_t first,
                        uint64_t second)
@@ -76,7 +83,7 @@ static void add_reads(struct sr_buf *out, const Etcdserverpb__TxnRequest *txn)
     }
 }
 
-static uint64_t digest_of(const struct sr_call *call, const Strongroom__Command *command)
+static uint64_t digest_of_request(const struct sr_call *call, const Strongroom__Command *command)
 {
     struct sr_buf buf = {0};
     if (call->has_request_tag && command->operation_case == STRONGROOM__COMMAND__OPERATION_TXN) {
@@ -98,6 +105,19 @@ static uint64_t digest_of(const struct sr_call *call, const Strongroom__Command 
     /* The client's bytes are hashed, and not the command, whose time and sequence number differ in
      * each attempt. */
     return derive(call, DIGEST, method, sr_siphash(call->request_id, call->message));
+}
+
+/* A result belongs to the verified end user too, whose name outlasts the renewal of a token. That
+ * name is not part of the stored ID. A cancellation, which has no end user, would then miss its
+ * write, and a retry without the token would be applied again. */
+static uint64_t digest_of(const struct sr_call *call, const Strongroom__Command *command)
+{
+    uint64_t digest = digest_of_request(call, command);
+    if (sr_attribution_get(call->attribution, SR_END_USER_VERIFIED).size == 0) {
+        return digest;
+    }
+    struct sr_bytes end_user = sr_attribution_get(call->attribution, SR_ON_BEHALF_OF);
+    return derive(call, END_USER_DIGEST, digest, sr_siphash(call->request_id, end_user));
 }
 
 void api_request_set_id(const struct sr_call *call, Strongroom__Command *command,

@@ -3,7 +3,8 @@
  * Authorizes operations on leases that have other users' keys. Revoking a lease deletes its keys,
  * so it needs write permission on all of them. So does attaching a key: that key would expire with
  * the others, and could prevent their owner from revoking the lease. For the same reason, a lease
- * without keys belongs to the user who granted it.
+ * without keys belongs to the user who granted it, and to the end user if a rule limits that user
+ * to one.
  *
  * A lease remembers the last caller that passed this check, so that its puts do not visit the keys
  * again. A restart forgets that, so the charge is the same either way: once in each log entry, and
@@ -17,6 +18,8 @@
 #include "base/alloc.h"
 #include "base/check.h"
 #include "base/siphash.h"
+#include "proto/attribution.h"
+#include "proto/message.h"
 #include "proto/rejection.h"
 #include "storage/encryption/curves.h"
 #include "storage/mvcc/lease/lease_keys.h"
@@ -24,7 +27,8 @@
 struct access_check {
     struct sr_cost *cost;
     struct sr_access *access;
-    const Strongroom__Caller *caller;
+    const Strongroom__Command *command;
+    const Strongroom__Caller *caller; /* of the command */
 };
 
 bool sr_lease_keys_permitted(const struct sr_lease_names *names, struct sr_access *access,
@@ -48,9 +52,39 @@ static bool may_write_all(struct sr_access *access, const Strongroom__Caller *ca
     return sr_access_permits(access, caller, SR_RIGHT_WRITE, SR_SMALLEST_KEY, SR_NO_END);
 }
 
-uint64_t sr_lease_grantor(struct sr_access *access, const Strongroom__Caller *caller)
+/* A grantor is replicated, so it cannot use this node's keyed hash. */
+static uint64_t hash_name(struct sr_bytes name)
 {
     uint8_t digest[SR_SHA256_BYTES];
+    sr_check(sr_sha256(name, digest, NULL) == SR_OK);
+    return sr_get_u64(digest);
+}
+
+/* Whether @caller acts for a verified end user, and has a rule that limits it to such a one. */
+static bool is_limited_to_end_user(struct sr_access *access, const Strongroom__Caller *caller)
+{
+    Strongroom__Caller alone = *caller;
+    alone.end_user = NULL;
+    return caller->is_end_user_verified &&
+           sr_access_denies_end_user(access, &alone, SR_RIGHT_WRITE, SR_SMALLEST_KEY, SR_NO_END);
+}
+
+/* A grantor other than 0 has one of two forms, which its lowest bit distinguishes:
+ *
+ *    1: the other bits are a hash of the user
+ *    0: the upper half is that of the same hash, and the rest is a hash of the end user
+ */
+#define USER_HALF UINT64_C(0xffffffff00000000)
+
+uint64_t sr_lease_grantor(struct sr_access *access, const Strongroom__Command *command)
+{
+    const Strongroom__Caller *caller = command->user;
+    if (is_limited_to_end_user(access, caller)) {
+        uint64_t end_user =
+            hash_name(sr_attribution_get(sr_bytes_from(command->attribution), SR_ON_BEHALF_OF));
+        /* The second bit keeps the result from being 0. */
+        return (hash_name(sr_bytes_of(caller->user)) & USER_HALF) | (uint32_t)(end_user << 2) | 2;
+    }
     /* The result identifies the user, so it must not differ between that user's calls. */
     Strongroom__Caller attributed = *caller;
     sr_caller_ignore_end_user(&attributed);
@@ -58,20 +92,21 @@ uint64_t sr_lease_grantor(struct sr_access *access, const Strongroom__Caller *ca
     if (may_write_all(access, &attributed) || sr_access_is_root(access, caller)) {
         return 0;
     }
-    /* The grantor is replicated, so it cannot use this node's keyed hash. The low bit keeps it from
-     * being 0, which means that any user may use the lease. */
-    sr_check(sr_sha256(sr_bytes_of(caller->user), digest, NULL) == SR_OK);
-    return sr_get_u64(digest) | 1;
+    return hash_name(sr_bytes_of(caller->user)) | 1;
 }
 
 /* A user with the grantor 0 is privileged in both directions: it can grant leases for others to
- * use, and can use or revoke theirs. */
+ * use, and can use or revoke theirs. An application without an end user is so toward its own end
+ * users, because it may share one session among them, or close theirs after a token has expired. */
 static bool is_granted_by_other(const struct access_check *check, int64_t id)
 {
     struct sr_lease lease;
     sr_check(sr_lease_find(check->cost->view->store, id, &lease));
-    uint64_t caller = sr_lease_grantor(check->access, check->caller);
-    return lease.grantor != 0 && caller != 0 && lease.grantor != caller;
+    uint64_t caller = sr_lease_grantor(check->access, check->command);
+    uint64_t difference = lease.grantor ^ caller;
+    bool have_same_form = (difference & 1) == 0;
+    return lease.grantor != 0 && caller != 0 &&
+           (have_same_form ? difference : difference & USER_HALF) != 0;
 }
 
 /* Returns a nonzero keyed hash of all that the caller's permissions depend on. A change of the
@@ -168,7 +203,7 @@ static int check_txn(struct access_check *access_check, const Etcdserverpb__TxnR
 int sr_lease_access(struct sr_cost *cost, struct sr_access *access,
                     const Strongroom__Command *command, struct sr_err *err)
 {
-    struct access_check access_check = {.cost = cost, .access = access};
+    struct access_check access_check = {.cost = cost, .access = access, .command = command};
     /* The nodes' own commands, such as an expiry, have no user. */
     if (command->user == NULL) {
         return SR_OK;

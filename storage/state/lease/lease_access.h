@@ -26,11 +26,12 @@ struct sr_lease_names;
  * has failed. */
 int sr_lease_access(struct sr_cost *cost, struct sr_access *access,
                     const Strongroom__Command *command, struct sr_err *err);
-/* Returns sr_lease.grantor for a lease that @caller grants while authentication is enabled. It is
- * 0, which reserves nothing, for a user who may write all keys, so that an administrator can grant
- * leases for others. The same holds for the role root. Otherwise, it is a hash of the user's name
- * that is equal on all members. */
-uint64_t sr_lease_grantor(struct sr_access *access, const Strongroom__Caller *caller);
+/* Returns sr_lease.grantor for a lease that the caller of @command grants while authentication is
+ * enabled. It is 0, which reserves nothing, for a user who may write all keys, so that an
+ * administrator can grant leases for others. The same holds for the role root. Otherwise, it is a
+ * hash of the user's name that is equal on all members. With require-permitted-end-user, a call for
+ * a verified end user gets a hash of both names instead. */
+uint64_t sr_lease_grantor(struct sr_access *access, const Strongroom__Command *command);
 /* Whether @caller has @right on each of @names, which is true if there are none. Listing the keys
  * needs the right to read, and the other uses the right to write. Call it on the thread of
  * @access. */
