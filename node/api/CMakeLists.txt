@@ -7,7 +7,7 @@ strongroom_library(sr_api
         core/pacing.c core/share_checks.c core/streams.c core/subject_reads.c core/subrequest.c core/worker.c
         audit/audit.c audit/denials.c audit/event.c audit/moved.c audit/read.c audit/response.c audit/service.c
         auth/access.c auth/auth.c auth/console.c auth/login.c auth/password_rules.c
-        auth/identities.c auth/passwords.c auth/sessions.c auth/token_cache.c auth/tokens.c
+        auth/identities.c auth/passwords.c auth/restrictions.c auth/sessions.c auth/token_cache.c auth/tokens.c
         backup/backup.c
         blob/blob.c blob/http.c
         cluster/admin.c cluster/member_changes.c cluster/members.c cluster/members_view.c

@@ -325,12 +325,19 @@ static int match_rules(const json_t *claims, const struct sr_issuer *issuer,
                             token->identity);
 }
 
-/* An end user needs no role, and their roles only permit. So nothing here rejects the token. */
+/* An end user needs no role, so nothing here rejects the token. But if it omits a claim, it gets no
+ * role at all, because a missing one can be a restriction. */
 static void match_end_user_rules(const json_t *claims, const struct sr_issuer *issuer,
                                  struct sr_identity_token *token)
 {
+    const json_t *omitted = json_object_get(claims, "_claim_names");
     for (unsigned i = 0; i < issuer->rules_count; i++) {
-        token->rules |= (uint64_t)sr_claims_pass(claims, &issuer->rules[i].test) << i;
+        const struct sr_claim_test *test = &issuer->rules[i].test;
+        if (sr_claim_find(omitted, test->claim) != NULL) {
+            token->rules = 0;
+            return;
+        }
+        token->rules |= (uint64_t)sr_claims_pass(claims, test) << i;
     }
 }
 

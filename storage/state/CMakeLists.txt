@@ -4,7 +4,7 @@ strongroom_library(sr_state
         range/range.c range/range_sort.c range/response.c
         core/change.c core/cost.c
         auth/access.c auth/access_check.c auth/key_ranges.c auth/permissions.c auth/protected_keys.c auth/rights.c
-        auth/users_lists.c auth/widening.c
+        auth/users_lists.c auth/widening.c auth/widening_level_1.c
         pending/pending_list.c pending/pending_purge.c pending/validate.c
         control/lookup.c control/row_level.c control/stamp.c control/values.c
         policy/admission.c policy/confirmation.c policy/identities.c policy/issuer_keys.c

@@ -20,16 +20,15 @@
 #include "base/log.h"
 #include "node/api/auth/auth.h"
 #include "node/api/auth/console.h"
+#include "node/api/auth/restrictions.h"
 #include "node/api/core/request_id.h"
 #include "node/cluster/join_token.h"
 #include "proto/access_change.h"
 #include "proto/attribution.h"
 #include "proto/blob.pb-c.h"
-#include "proto/erasure.pb-c.h"
 #include "proto/index.pb-c.h"
 #include "proto/message.h"
 #include "proto/methods.h"
-#include "proto/review.pb-c.h"
 #include "proto/subject_export.pb-c.h"
 #include "storage/state/cluster/cluster.h"
 #include "storage/state/cluster/cluster_command.h"
@@ -202,25 +201,6 @@ static enum sr_api_error permit_if_current(struct sr_api *api)
     return api_access_is_stale(api) ? SR_API_PERMISSIONS_STALE : SR_API_NONE;
 }
 
-/* Adds the next thing that a rule can demand to the denied @caller, and returns the error that
- * applies if that is enough. SR_API_PERMISSION_DENIED: nothing is left to add. */
-static enum sr_api_error assume_more(Strongroom__Caller *caller)
-{
-    if (!caller->is_attributed) {
-        caller->is_attributed = true;
-        return SR_API_ATTRIBUTION_REQUIRED;
-    }
-    if (!caller->is_end_user_verified) {
-        sr_caller_ignore_end_user(caller);
-        return SR_API_END_USER_REQUIRED;
-    }
-    if (!caller->ignores_end_user) {
-        caller->ignores_end_user = true;
-        return SR_API_END_USER_DENIED;
-    }
-    return SR_API_PERMISSION_DENIED;
-}
-
 enum sr_api_error api_permits(struct sr_api *api, const struct sr_call *call, enum sr_right right,
                               struct sr_bytes key, struct sr_bytes range_end)
 {
@@ -234,7 +214,7 @@ enum sr_api_error api_permits(struct sr_api *api, const struct sr_call *call, en
         return permit_if_current(api);
     }
     do {
-        error = assume_more(&caller);
+        error = api_assume_more(&caller);
     } while (error != SR_API_PERMISSION_DENIED &&
              !sr_access_permits(api_access(api), &caller, right, key, range_end));
     return error;
@@ -333,7 +313,7 @@ enum sr_api_error api_permits_request(struct sr_api *api, const struct sr_call *
         return accesses_keys(message) ? permit_if_current(api) : SR_API_NONE;
     }
     do {
-        error = assume_more(&caller);
+        error = api_assume_more(&caller);
     } while (error != SR_API_PERMISSION_DENIED && !permits_keys(api_access(api), &caller, message));
     return error;
 }
@@ -375,7 +355,7 @@ enum sr_api_error api_permits_export(struct sr_api *api, const struct sr_call *c
         return SR_API_EXPORT_DENIED;
     }
     if (sr_access_needs_attribution(api_access(api), &caller, all_keys, all_keys)) {
-        return assume_more(&caller);
+        return api_assume_more(&caller);
     }
     if (sr_access_denies_end_user(api_access(api), &caller, SR_RIGHT_READ, all_keys, all_keys)) {
         return SR_API_END_USER_DENIED;
@@ -433,58 +413,6 @@ static enum sr_api_error authorize_admin(struct sr_api *api, const struct sr_cal
     return error;
 }
 
-/* Returns the subject that @message names; it is empty if there is none. */
-static ProtobufCBinaryData subject_of(const ProtobufCMessage *message)
-{
-    if (message->descriptor == &strongroom__v1__erase_request__descriptor) {
-        return ((const Strongroom__V1__EraseRequest *)message)->subject;
-    }
-    if (message->descriptor == &strongroom__v1__erasure_query_request__descriptor) {
-        return ((const Strongroom__V1__ErasureQueryRequest *)message)->subject;
-    }
-    if (message->descriptor == &strongroom__v1__set_retention_request__descriptor) {
-        return ((const Strongroom__V1__SetRetentionRequest *)message)->subject;
-    }
-    if (message->descriptor == &strongroom__v1__get_retention_request__descriptor) {
-        return ((const Strongroom__V1__GetRetentionRequest *)message)->subject;
-    }
-    if (message->descriptor == &strongroom__v1__describe_subject_request__descriptor) {
-        return ((const Strongroom__V1__DescribeSubjectRequest *)message)->subject;
-    }
-    return (ProtobufCBinaryData){0};
-}
-
-/* A rule applies to calls about a subject whatever permits them, also to an administrator's. */
-static enum sr_api_error check_subject_rules(struct sr_api *api, const struct sr_call *call,
-                                             const ProtobufCMessage *message, unsigned flags)
-{
-    Strongroom__Caller caller;
-    struct sr_access *access = api_access(api);
-    ProtobufCBinaryData subject = subject_of(message);
-    if (subject.len == 0 || api_identify(api, call, &caller) != SR_API_NONE) {
-        return SR_API_NONE;
-    }
-    if (sr_access_subject_needs_attribution(access, &caller, subject)) {
-        return assume_more(&caller);
-    }
-    enum sr_right right = (flags & ERASES) != 0 ? SR_RIGHT_ERASE : SR_RIGHT_READ;
-    bool is_denied = sr_access_subject_denies_end_user(access, &caller, right, subject) ||
-                     ((flags & WRITES_SUBJECT) != 0 &&
-                      sr_access_subject_denies_end_user(access, &caller, SR_RIGHT_WRITE, subject));
-    return is_denied ? SR_API_END_USER_DENIED : SR_API_NONE;
-}
-
-/* A privacy officer's other calls, such as a purge or the confirmation of an action by its ID, need
- * no permission on keys, and can affect any. So the end user must be able to erase them all. */
-static bool denies_officer(struct sr_api *api, const struct sr_call *call,
-                           const ProtobufCMessage *message, unsigned flags)
-{
-    Strongroom__Caller caller;
-    return (flags & (PRIVACY | ERASES)) != 0 && subject_of(message).len == 0 &&
-           api_identify(api, call, &caller) == SR_API_NONE &&
-           sr_access_denies_end_user(api_access(api), &caller, SR_RIGHT_ERASE, all_keys, all_keys);
-}
-
 /* Whether a role of @caller permits a call with @flags that otherwise needs an administrator. */
 static bool is_delegated(struct sr_api *api, const Strongroom__Caller *caller,
                          const ProtobufCMessage *message, unsigned flags)
@@ -499,7 +427,7 @@ static bool is_delegated(struct sr_api *api, const Strongroom__Caller *caller,
         return false;
     }
     struct sr_access *access = api_access(api);
-    ProtobufCBinaryData subject = subject_of(message);
+    ProtobufCBinaryData subject = api_subject_of(message);
     return ((flags & ERASES) == 0 ||
             sr_access_permits_subject(access, caller, SR_RIGHT_ERASE, subject)) &&
            ((flags & READS_SUBJECT) == 0 ||
@@ -579,6 +507,24 @@ static bool authorize_cancellation(struct sr_api *api, struct sr_call *call)
     return caller.user[0] != 0 || api_is_caught_up(api, call);
 }
 
+/* An administrator without a user has no restrictions. The later checks reject any other caller
+ * that cannot be identified. */
+static enum sr_api_error check_restrictions(struct sr_api *api, const struct sr_call *call,
+                                            const ProtobufCMessage *message, unsigned flags)
+{
+    Strongroom__Caller caller;
+    if (((flags & (PRIVACY | ERASES)) == 0 && api_subject_of(message).len == 0) ||
+        api_identify(api, call, &caller) != SR_API_NONE) {
+        return SR_API_NONE;
+    }
+    const struct api_restricted_call restricted = {.method = sr_method_find(call->path)->id,
+                                                   .message = message,
+                                                   .flags = flags,
+                                                   .is_administrator =
+                                                       api_may_administer(api, call, message, 0)};
+    return api_check_restrictions(api_access(api), api->env->store, caller, &restricted);
+}
+
 bool api_authorize_call(struct sr_api *api, struct sr_call *call, const ProtobufCMessage *message,
                         unsigned flags)
 {
@@ -605,9 +551,7 @@ bool api_authorize_call(struct sr_api *api, struct sr_call *call, const Protobuf
         sr_call_fail_api(call, SR_API_NOT_ADMINISTRATOR);
         return false;
     }
-    enum sr_api_error error = denies_officer(api, call, message, flags)
-                                  ? SR_API_END_USER_DENIED
-                                  : check_subject_rules(api, call, message, flags);
+    enum sr_api_error error = check_restrictions(api, call, message, flags);
     error = error != SR_API_NONE        ? error
             : (flags & DELEGATED) != 0  ? authorize_delegated(api, call, message, flags)
             : (flags & ADMIN_ONLY) != 0 ? authorize_admin(api, call)

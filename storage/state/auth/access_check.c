@@ -218,8 +218,15 @@ static bool erases_without_end_user(struct sr_access *access, const Strongroom__
         return false;
     }
     ProtobufCBinaryData subject = sr_erasure_change_request(change)->subject;
-    return sr_access_subject_needs_attribution(access, command->user, subject) ||
-           sr_access_subject_denies_end_user(access, command->user, SR_RIGHT_ERASE, subject);
+    Strongroom__Caller caller = *command->user;
+    /* An administrator's cancellation needs only the attribution, which any caller can state.
+     * Otherwise a thief could block it by restricting that administrator (decision 0412). */
+    if (change->change_case == STRONGROOM__ERASURE_CHANGE__CHANGE_CANCEL &&
+        (caller.administrator || sr_access_is_root(access, &caller))) {
+        caller.is_end_user_verified = caller.ignores_end_user = true;
+    }
+    return sr_access_subject_needs_attribution(access, &caller, subject) ||
+           sr_access_subject_denies_end_user(access, &caller, SR_RIGHT_ERASE, subject);
 }
 
 /* Whether @command needs a caller, because a node never proposes it on its own behalf. The commands

@@ -12,8 +12,10 @@
  * - a *guarded* role for a user. That is one with such a permission, or a built-in one;
  * - a password for a *guarded* user, which is one with a guarded role.
  *
- * Disabling authentication and lifting a restriction, such as require-attribution, widen
- * access too.
+ * Disabling authentication widens access too. So does any loss of a restriction, such as
+ * require-attribution, by a role, a user, or an issuer's rule, whatever else these hold (decision
+ * 0412). Between the review of an action and its confirmation, one administrator can thus only
+ * narrow what its grantees may do.
  *
  * A user or role that a pending action names is guarded already. Otherwise a thief could add a link
  * after the review of that action, and its confirmation would complete the chain.
@@ -30,15 +32,13 @@
 #include <string.h>
 
 #include "base/check.h"
-#include "base/cleanup.h"
 #include "base/siphash.h"
 #include "proto/access_change.h"
 #include "proto/limits.h"
 #include "proto/pending_action.h"
 #include "storage/state/auth/users.h"
 #include "storage/state/auth/users_lists.h"
-
-#define RULE(KIND) STRONGROOM__V1__RULE__KIND__##KIND
+#include "storage/state/auth/widening_level_1.h"
 
 static const Strongroom__User *find_user(const struct sr_widening_scope *scope, const char *name)
 {
@@ -220,175 +220,52 @@ void sr_remember_guarded_names(struct sr_arena *arena, Strongroom__AuthState *us
     }
 }
 
-/* ---- Attribution ---- */
+/* ---- Restrictions ---- */
 
-static const Strongroom__V1__Rule__Kind restrictions[] = {
-    RULE(REQUIRE_ATTRIBUTION), RULE(REQUIRE_VERIFIED_END_USER), RULE(REQUIRE_PERMITTED_END_USER)};
-
-/* The joined ranges in scope on which a role requires attribution. Calls for those keys must state
- * an end user and a purpose for the audit log. */
-struct attributed {
-    Strongroom__V1__Rule__Kind kind; /* of the rules, one of `restrictions` */
-    struct sr_key_ranges ranges;
-    struct sr_buf *ends; /* the memory of the ranges; one for each rule of the role */
-    size_t end_count;
-};
-
-static void attributed_close(struct attributed *attributed)
+/* Whether the role @name has a restriction on a key in scope. */
+static bool restricts(const struct sr_widening_scope *scope, const char *name)
 {
-    sr_free(attributed->ranges.list);
-    for (size_t i = 0; i < attributed->end_count; i++) {
-        sr_buf_close(&attributed->ends[i]);
-    }
-    sr_free(attributed->ends);
-}
-
-/* The range of a pattern has more keys than it matches. To err only toward making a change wait,
- * patterns must count among the restrictions that are lifted, and not among those that remain. */
-static struct attributed attributed_of(const struct sr_widening_scope *scope,
-                                       const Strongroom__Role *role,
-                                       Strongroom__V1__Rule__Kind kind, bool with_patterns)
-{
-    /* Nothing depends on the spare elements. */
-    struct attributed attributed = {.kind = kind,
-                                    .ranges.list =
-                                        sr_calloc(role->n_rules + 1, sizeof(struct sr_key_range)),
-                                    .ends = sr_calloc(role->n_rules + 1, sizeof(struct sr_buf)),
-                                    .end_count = role->n_rules};
-    for (size_t i = 0; i < role->n_rules; i++) {
-        const Strongroom__V1__Rule *rule = role->rules[i];
-        if (rule->kind == kind && (with_patterns || !sr_rule_has_pattern(rule)) &&
-            sr_key_ranges_overlap_rule(scope->keys, rule)) {
-            attributed.ranges.list[attributed.ranges.count++] =
-                sr_key_range_of_rule(rule, &attributed.ends[i]);
-        }
-    }
-    sr_key_ranges_join(&attributed.ranges);
-    return attributed;
-}
-
-/* Overlap is enough for @lifted, but @kept must contain the range, because a single key that loses
- * the requirement widens access. This can err only toward making a change wait. */
-static bool is_exposed(const struct attributed *lifted, const struct attributed *kept,
-                       struct sr_key_range range)
-{
-    return sr_key_ranges_overlap(&lifted->ranges, &range) &&
-           !sr_key_ranges_contain(&kept->ranges, &range);
-}
-
-/* Whether @role has a restriction of @kind with the same pattern as its @grant. */
-static bool restricts_pattern(const Strongroom__Role *role, Strongroom__V1__Rule__Kind kind,
-                              const Strongroom__V1__Rule *grant)
-{
-    Strongroom__V1__Rule restriction = *grant;
-    restriction.kind = kind;
-    return sr_rule_has_pattern(grant) && sr_role_find_rule(role, &restriction) < role->n_rules;
-}
-
-/* Whether @role permits anything in the @lifted ranges without requiring attribution itself. */
-static bool exposes(const struct sr_widening_scope *scope, const Strongroom__Role *role,
-                    const struct attributed *lifted)
-{
-    SR_AUTO(attributed_close)
-    struct attributed kept = attributed_of(scope, role, lifted->kind, false);
-    for (size_t i = 0; i < role->n_permissions; i++) {
-        const Authpb__Permission *permission = role->permissions[i];
-        if (is_exposed(lifted, &kept,
-                       sr_key_range_of(sr_bytes_from(permission->key),
-                                       sr_bytes_from(permission->range_end), NULL))) {
-            return true;
-        }
-    }
-    for (size_t i = 0; i < role->n_rules; i++) {
-        const Strongroom__V1__Rule *rule = role->rules[i];
-        SR_AUTO(sr_buf_close) struct sr_buf end = {0};
-        if (sr_rule_kind_grants(rule->kind) && !restricts_pattern(role, lifted->kind, rule) &&
-            is_exposed(lifted, &kept, sr_key_range_of_rule(rule, &end))) {
+    const Strongroom__Role *role = find_role(scope, name);
+    for (size_t i = 0; role != NULL && i < role->n_rules; i++) {
+        if (sr_rule_kind_restricts(role->rules[i]->kind) &&
+            sr_key_ranges_overlap_rule(scope->keys, role->rules[i])) {
             return true;
         }
     }
     return false;
 }
 
-/* Whether the role @name may permit more than its grants show: it is built in, or a pending action
- * names it, whose reviewer relies on the @lifted restriction. Release 0.9.0 lifts
- * require-attribution at once in these cases, and members must agree with it. That rule demands
- * only a statement, and keeps no record from a thief. */
-static bool may_expose(const struct sr_widening_scope *scope, const char *name,
-                       const struct attributed *lifted)
+/* Whether taking @role from @user_name lifts a restriction. One of the two is NULL for the deletion
+ * of the other. What else the user holds does not matter: it can have rights without any role, as
+ * an administrator has, or get them from an action that was reviewed with that restriction. */
+static bool lifts_restriction(const struct sr_widening_scope *scope, const char *user_name,
+                              const char *role)
 {
-    return lifted->kind != RULE(REQUIRE_ATTRIBUTION) &&
-           (sr_role_is_built_in(name) ||
-            is_pending(scope, name, sr_access_change_role, "access.roles["));
-}
-
-/* Whether @user_name, or with NULL any user, has @lost and a role that exposes its @lifted ranges.
- */
-static bool frees_user(const struct sr_widening_scope *scope, const Strongroom__Role *lost,
-                       const struct attributed *lifted, const char *user_name)
-{
-    const Strongroom__AuthState *users = scope->users;
-    /* Each role is examined once, however many users have it. The result is the same for all of
-     * them, because it ignores whether a third role still requires attribution. That can only make
-     * a change wait. */
-    SR_AUTO_PTR(sr_free) bool *is_examined = sr_calloc(users->n_roles, sizeof(bool));
-    for (size_t i = 0; i < users->n_users; i++) {
-        const Strongroom__User *user = users->users[i];
-        bool loses = false;
-        if (user_name == NULL || strcmp(user->name, user_name) == 0) {
-            (void)sr_users_find_name(user->roles, user->n_roles, lost->name, &loses);
-        }
-        if (loses && lifted->kind != RULE(REQUIRE_ATTRIBUTION) &&
-            is_pending(scope, user->name, sr_access_change_user, "access.users[")) {
-            return true; /* that action may give it another role */
-        }
-        for (size_t k = 0; loses && k < user->n_roles; k++) {
-            if (strcmp(user->roles[k], lost->name) != 0 &&
-                may_expose(scope, user->roles[k], lifted)) {
-                return true;
-            }
-            bool found = false;
-            size_t at = sr_users_find_role(users, user->roles[k], &found);
-            /* The role root can be granted without having been created, and then lists no
-             * permissions. Those of the lost role go away together with its rule. */
-            if (!found || users->roles[at] == lost || is_examined[at]) {
-                continue;
-            }
-            is_examined[at] = true;
-            if (exposes(scope, users->roles[at], lifted)) {
-                return true;
-            }
+    if (scope->is_level_1) {
+        return role != NULL && sr_level_1_lifts_attribution(scope->users, scope->keys,
+                                                            find_role(scope, role), user_name);
+    }
+    if (role != NULL) {
+        return restricts(scope, role);
+    }
+    const Strongroom__User *user = find_user(scope, user_name);
+    for (size_t i = 0; user != NULL && i < user->n_roles; i++) {
+        if (restricts(scope, user->roles[i])) {
+            return true;
         }
     }
     return false;
 }
 
-/* The same for the tokens of @issuer. Any of its rules may match one token together. */
-static bool frees_token(const struct sr_widening_scope *scope, const Strongroom__Role *lost,
-                        const struct attributed *lifted, const struct sr_issuer *issuer)
-{
-    for (unsigned i = 0; i < issuer->rules_count; i++) {
-        for (unsigned k = 0; k < issuer->rules[i].roles_count; k++) {
-            const char *name = issuer->rules[i].roles[k];
-            const Strongroom__Role *role = find_role(scope, name);
-            if (role != lost && (may_expose(scope, name, lifted) ||
-                                 (role != NULL && exposes(scope, role, lifted)))) {
-                return true;
-            }
-        }
-    }
-    return false;
-}
-
-/* Whether a rule of @issuer gives @role to callers for @test, or with NULL for any. */
-static bool gives_role(const struct sr_issuer *issuer, const struct sr_claim_test *test,
+/* Whether @issuer gives @role to all tokens that match @old. */
+static bool gives_role(const struct sr_issuer *issuer, const struct sr_issuer_rule *old,
                        const char *role)
 {
     for (unsigned i = 0; i < issuer->rules_count; i++) {
         const struct sr_issuer_rule *rule = &issuer->rules[i];
-        bool has_test = test == NULL || (strcmp(rule->test.claim, test->claim) == 0 &&
-                                         strcmp(rule->test.value, test->value) == 0);
-        if (has_test && !rule->end_users_only &&
+        if (strcmp(rule->test.claim, old->test.claim) == 0 &&
+            strcmp(rule->test.value, old->test.value) == 0 &&
+            (!rule->end_users_only || old->end_users_only) &&
             sr_policy_lists(rule->roles, rule->roles_count, role)) {
             return true;
         }
@@ -396,78 +273,13 @@ static bool gives_role(const struct sr_issuer *issuer, const struct sr_claim_tes
     return false;
 }
 
-/* Whether losing the role @name lifts a restriction for the tokens of @issuer. Without an issuer,
- * the same for @user_name, or with NULL for any user. A role's rule also restricts what the other
- * roles of a caller permit. So removing a role can widen access. */
-static bool lifts_attribution(const struct sr_widening_scope *scope, const char *name,
-                              const char *user_name, const struct sr_issuer *issuer)
-{
-    const Strongroom__Role *lost = find_role(scope, name);
-    for (size_t i = 0; lost != NULL && i < sizeof(restrictions) / sizeof(restrictions[0]); i++) {
-        SR_AUTO(attributed_close)
-        struct attributed lifted = attributed_of(scope, lost, restrictions[i], true);
-        if (lifted.ranges.count > 0 &&
-            (issuer != NULL ? frees_token(scope, lost, &lifted, issuer)
-                            : frees_user(scope, lost, &lifted, user_name))) {
-            return true;
-        }
-    }
-    return false;
-}
-
-static bool deletion_frees_tokens(const struct sr_widening_scope *scope,
-                                  const struct sr_policy *settings, const char *role)
-{
-    for (unsigned i = 0; settings != NULL && i < settings->auth.issuers_count; i++) {
-        const struct sr_issuer *issuer = &settings->auth.issuers[i];
-        if (gives_role(issuer, NULL, role) && lifts_attribution(scope, role, NULL, issuer)) {
-            return true;
-        }
-    }
-    return false;
-}
-
-/* Whether @role has a restriction, and a rule of an issuer in the pending @policy gives it. Its
- * reviewer relies on that restriction, also for roles that this policy has yet to create. */
-static bool restricts_pending_tokens(const Strongroom__V1__PolicyApplyRequest *policy,
-                                     const Strongroom__Role *role)
-{
-    static const char issuers[] = "auth.issuers[";
-    bool restricts = false;
-    for (size_t i = 0; role != NULL && i < role->n_rules; i++) {
-        restricts |= sr_rule_kind_restricts(role->rules[i]->kind);
-    }
-    for (size_t i = 0; restricts && i < policy->n_settings; i++) {
-        const Strongroom__V1__PolicySetting *setting = policy->settings[i];
-        if (strncmp(setting->path, issuers, strlen(issuers)) == 0 &&
-            strstr(setting->path, ".roles[") != NULL && strcmp(setting->value, role->name) == 0) {
-            return true;
-        }
-    }
-    return false;
-}
-
-static bool deletion_widens(const struct sr_widening_scope *scope, const char *role)
-{
-    for (size_t i = 0; i < scope->policy->n_pending; i++) {
-        const Strongroom__V1__PendingAction *action = scope->policy->pending[i];
-        if (action->kind_case == SR_ACTION_KIND(POLICY) &&
-            restricts_pending_tokens(action->policy, find_role(scope, role))) {
-            return true;
-        }
-    }
-    return deletion_frees_tokens(scope, scope->settings, role) ||
-           lifts_attribution(scope, role, NULL, NULL);
-}
-
 bool sr_issuer_change_widens(const struct sr_widening_scope *scope, const struct sr_issuer *from,
                              const struct sr_issuer *to)
 {
     for (unsigned i = 0; i < from->rules_count; i++) {
         const struct sr_issuer_rule *rule = &from->rules[i];
-        for (unsigned k = 0; !rule->end_users_only && k < rule->roles_count; k++) {
-            if (!gives_role(to, &rule->test, rule->roles[k]) &&
-                lifts_attribution(scope, rule->roles[k], NULL, to)) {
+        for (unsigned k = 0; k < rule->roles_count; k++) {
+            if (!gives_role(to, rule, rule->roles[k]) && restricts(scope, rule->roles[k])) {
                 return true;
             }
         }
@@ -561,17 +373,16 @@ bool sr_access_change_widens(const struct sr_widening_scope *scope,
         return change->user_password->hashedpassword[0] != 0 && is_guarded_user(scope, user);
     case SR_AUTH_CHANGE_KIND(USER_GRANT):
         return is_guarded_role(scope, role);
+    case SR_AUTH_CHANGE_KIND(USER_DELETE):
     case SR_AUTH_CHANGE_KIND(USER_REVOKE):
-        return lifts_attribution(scope, role, user, NULL);
     case SR_AUTH_CHANGE_KIND(ROLE_DELETE):
-        return deletion_widens(scope, role);
+        return lifts_restriction(scope, user, role);
     case SR_AUTH_CHANGE_KIND(ROLE_GRANT):
         return permission_widens(scope, change->role_grant);
     case SR_AUTH_CHANGE_KIND(ROLE_RULE):
         return rule_widens(scope, change->role_rule);
     default:
-        /* The rest adds no link. For example, a new role is empty, and a deleted user loses its
-         * permissions together with its rules. */
+        /* The rest adds no link. For example, a new role is empty. */
         return false;
     }
 }

@@ -23,8 +23,8 @@ struct sr_widening_scope {
      * are all keys, since it could otherwise give away access that it does not have itself. */
     const struct sr_key_ranges *keys;
     const Strongroom__V1__PolicyState *policy; /* for its pending actions */
-    const struct sr_policy *settings;          /* for its issuers; may be NULL */
-    bool is_level_1; /* the cluster is at that feature level, which has fewer built-in roles */
+    const struct sr_policy *settings;          /* for a review; may be NULL */
+    bool is_level_1; /* the cluster is at that feature level, and must decide as 0.9.0 does */
 };
 
 /* Whether @change, which need not be valid, can let a client do more with the keys of @scope, now
@@ -33,8 +33,8 @@ struct sr_widening_scope {
  * so that one administrator can lock a thief out at once. */
 bool sr_access_change_widens(const struct sr_widening_scope *scope,
                              const Strongroom__AuthChange *change);
-/* Whether replacing the issuer @from by @to takes a role from some tokens that restricts their
- * other roles. sr_policy_compare finds all other ways in which that widens access. */
+/* Whether replacing the issuer @from by @to takes a role with a restriction from some tokens, of
+ * callers or of end users. sr_policy_compare finds all other ways in which that widens access. */
 bool sr_issuer_change_widens(const struct sr_widening_scope *scope, const struct sr_issuer *from,
                              const struct sr_issuer *to);
 

@@ -11,6 +11,7 @@
  */
 #include "storage/state/policy_change/access_command.h"
 
+#include <inttypes.h>
 #include <string.h>
 
 #include "proto/rejection.h"
@@ -52,7 +53,6 @@ bool sr_access_command_widens(struct sr_store *store, const Strongroom__Command 
                                                 sr_access_auth_state(store->apply_context->access),
                                             .keys = sr_access_guarded_keys(store, command),
                                             .policy = state,
-                                            .settings = sr_policy_current(store),
                                             .is_level_1 = sr_apply_feature_level(store) <= 1};
     if (!sr_access_change_widens(&scope, command->auth)) {
         return false;
@@ -132,6 +132,33 @@ int sr_access_carry_out(struct sr_policy_step *step, Strongroom__V1__PendingActi
     sr_step_name_action(step, step->operation, action);
     sr_access_describe(step, action);
     return SR_OK;
+}
+
+/* Whether @change names a user or a role that does not exist, and that it does not create. The role
+ * root can be granted without having been created. */
+static bool is_orphaned(const struct sr_access *access, const Strongroom__AuthChange *change)
+{
+    const char *user = sr_access_change_user(change);
+    const char *role = sr_access_change_role(change);
+    return (user != NULL && change->change_case != SR_AUTH_CHANGE_KIND(USER_ADD) &&
+            sr_access_user(access, user) == NULL) ||
+           (role != NULL && strcmp(role, SR_ROOT) != 0 && sr_access_role(access, role) == NULL);
+}
+
+void sr_access_cancel_orphaned_actions(struct sr_policy_step *step)
+{
+    if (sr_apply_feature_level(step->store) <= 1) {
+        return;
+    }
+    sr_access_follow(sr_step_access(step), step->store);
+    for (size_t i = step->next.n_pending; i-- > 0;) {
+        const Strongroom__V1__PendingAction *action = step->next.pending[i];
+        if (action->kind_case == SR_ACTION_KIND(ACCESS) &&
+            is_orphaned(sr_step_access(step), action->access)) {
+            sr_audit_detail(sr_step_entry(step), "canceled_action", "%" PRIu64, action->id);
+            sr_pending_remove(&step->pending, action);
+        }
+    }
 }
 
 /* Whether a request repeats the pending action, which then keeps its elapsed time. The two have the

@@ -50,5 +50,10 @@ void sr_access_describe(const struct sr_policy_step *step,
 /* Executes and audits the change of @action. It can be rejected, for example if its user was
  * deleted while it waited. The users are then unchanged. */
 int sr_access_carry_out(struct sr_policy_step *step, Strongroom__V1__PendingAction *action);
+/* From feature level 2 on, cancels the pending changes whose user or role no longer exists. Call it
+ * after an action has been carried out and removed. If that has deleted a restricted user, one
+ * administrator could otherwise add the name again, and it would get a grant that was reviewed with
+ * those restrictions. */
+void sr_access_cancel_orphaned_actions(struct sr_policy_step *step);
 
 #endif

@@ -56,7 +56,6 @@ static int try_changes(struct trial *trial, struct sr_policy_step *step, bool de
                                             .keys =
                                                 sr_access_guarded_keys(step->store, step->command),
                                             .policy = &step->next,
-                                            .settings = &step->policy,
                                             .is_level_1 = sr_apply_feature_level(step->store) <= 1};
     for (size_t i = 0; i < trial->changes.count; i++) {
         Strongroom__AuthChange *change = &trial->changes.list[i];

@@ -124,6 +124,10 @@ static int carry_out(struct sr_policy_step *step, Strongroom__V1__PendingAction 
     } else {
         sr_pending_remove(&step->pending, action);
     }
+    if (action->kind_case == SR_ACTION_KIND(ACCESS) ||
+        action->kind_case == SR_ACTION_KIND(POLICY)) {
+        sr_access_cancel_orphaned_actions(step);
+    }
     return SR_OK;
 }
 

@@ -74,17 +74,12 @@ static void append_accounts(struct sr_buf *out, const struct sr_holder *holder)
     sr_buf_append_text(out, holder->rule->end_users_only ? " (as end users)" : "");
 }
 
-static void add_user(struct listing *listing, const Strongroom__User *user)
-{
-    add_named(listing, "for the user ", user->name,
-              user->hash[0] != 0 ? ", which has a password" : ", which has no password");
-}
-
-static void add_range(struct listing *listing, struct sr_shown_grant grant)
+/* @holder has @grant, such as "the role". */
+static void add_range(struct listing *listing, const char *holder, struct sr_shown_grant grant)
 {
     char before[64];
     SR_AUTO(sr_buf_close) struct sr_buf after = {0};
-    (void)snprintf(before, sizeof(before), "the role has %s on ", grant.access);
+    (void)snprintf(before, sizeof(before), "%s has %s on ", holder, grant.access);
     if (listing->bytes_left > 0 && grant.end.size > 0) {
         sr_buf_append_text(&after, " up to ");
         (void)sr_escape(grant.end, false, &after);
@@ -99,6 +94,29 @@ static void add_range(struct listing *listing, struct sr_shown_grant grant)
     add_effect(listing, before, sr_buf_bytes(&key), (const char *)after.data);
 }
 
+/* A reviewer relies on the restrictions that @holder has through any of its @count @roles. Once the
+ * space is used up, they are not counted, which would mean reading the rules for each user. */
+static void add_restrictions(struct listing *listing, const Strongroom__AuthState *users,
+                             const char *holder, char *const *roles, size_t count)
+{
+    for (size_t i = 0; listing->bytes_left > 0 && i < count; i++) {
+        bool found = false;
+        size_t at = sr_users_find_role(users, roles[i], &found);
+        for (size_t k = 0; found && k < users->roles[at]->n_rules; k++) {
+            const Strongroom__V1__Rule *rule = users->roles[at]->rules[k];
+            if (sr_rule_kind_restricts(rule->kind)) {
+                add_range(listing, holder, sr_rule_shown(rule));
+            }
+        }
+    }
+}
+
+static void add_user(struct listing *listing, const Strongroom__User *user)
+{
+    add_named(listing, "for the user ", user->name,
+              user->hash[0] != 0 ? ", which has a password" : ", which has no password");
+}
+
 static void add_role(struct listing *listing, const Strongroom__AuthState *users, const char *name)
 {
     listing->role = name;
@@ -109,10 +127,10 @@ static void add_role(struct listing *listing, const Strongroom__AuthState *users
     }
     const Strongroom__Role *role = users->roles[at];
     for (size_t i = 0; i < role->n_permissions; i++) {
-        add_range(listing, sr_permission_shown(role->permissions[i]));
+        add_range(listing, "the role", sr_permission_shown(role->permissions[i]));
     }
     for (size_t i = 0; i < role->n_rules; i++) {
-        add_range(listing, sr_rule_shown(role->rules[i]));
+        add_range(listing, "the role", sr_rule_shown(role->rules[i]));
     }
 }
 
@@ -125,6 +143,8 @@ static void add_accounts(struct listing *listing, const Strongroom__AuthState *u
             SR_AUTO(sr_buf_close) struct sr_buf name = {0};
             append_accounts(&name, &holders.list[i]);
             add_effect(listing, "for the accounts ", sr_buf_bytes(&name), "");
+            add_restrictions(listing, users, "each account", holders.list[i].roles,
+                             holders.list[i].role_count);
         }
     }
 }
@@ -141,10 +161,15 @@ static void add_chain(struct listing *listing, const Strongroom__AuthState *user
         for (size_t k = 0; is_named && role_name == NULL && k < user->n_roles; k++) {
             add_named(listing, "the user has the role ", user->roles[k], "");
         }
-        if (role_name != NULL &&
-            (user_name != NULL ? is_named
-                               : sr_policy_lists(user->roles, user->n_roles, role_name))) {
+        bool is_affected =
+            user_name != NULL
+                ? is_named
+                : role_name != NULL && sr_policy_lists(user->roles, user->n_roles, role_name);
+        if (is_affected && role_name != NULL) {
             add_user(listing, user);
+        }
+        if (is_affected) {
+            add_restrictions(listing, users, "the user", user->roles, user->n_roles);
         }
     }
     if (role_name != NULL && user_name != NULL) {

@@ -225,21 +225,6 @@ def test_one_administrator_cannot_admit_end_users_as_callers(cluster):
     assert cluster.request_issuers({**cluster.entry, "rules": [{**rule, "end_users_only": False} for rule in RULES]})
 
 
-@pytest.mark.parametrize("grant", ["user grant-role web loader", "role grant-permission idle read tenant/*/ --prefix"])
-def test_the_rule_stays_while_a_grant_waits_for_its_review(cluster, grant):
-    for line in (
-        "role add limit",
-        "role add idle",
-        "role require-permitted-end-user limit tenant/ --prefix",
-        "user add web --no-password",
-        "user grant-role web limit",
-        "user grant-role web idle",
-    ):
-        assert not cluster.run("root", line)[0].get("pending_id")
-    for line in grant, "user revoke-role web limit", "role delete limit":
-        assert cluster.run("root", line)[0]["pending_id"]
-
-
 def test_a_change_of_a_role_reaches_cached_tokens_and_open_watches(cluster):
     caller = cluster.through_application(job="carer", org="1", caseload=["1"], team={"id": "east"})
     channel, responses = watch(cluster, caller, key=key_of(1, 1))

@@ -8,6 +8,7 @@ import shutil
 import pytest
 
 from harness import failover
+from harness.auth.protected import ProtectedCluster
 from harness.backup.access import back_up_changes, run, users
 from harness.backup.recover import backdate
 from harness.backup.site import Site
@@ -40,6 +41,20 @@ def test_a_later_setting_cannot_hide_behind_a_gap_in_a_list(one_node):
     rules = b"access.roles[1].require_verified_end_user[0]", b"access.roles[1].require_permitted_end_user[0]"
     for path in b"auth.issuers[1].algorithms[0]", *rules:
         assert "without gaps" in send(one_node.nodes[0], "Policy/Apply", text(1, text(1, path) + text(2, b"RS256")))
+
+
+def test_the_loss_of_a_restriction_waits_only_where_the_previous_release_lets_it(tmp_path):
+    with contextlib.closing(ProtectedCluster(tmp_path)) as cluster:
+        hold(cluster.nodes[0], 1)
+        cluster.start()
+        for line in "role add strict", "role require-attribution strict person/ --prefix":
+            cluster.run("root", line)
+        for user in "app", "rota":
+            cluster.run("root", f"user grant-role {user} strict")
+        for line in "user revoke-role app strict", "role delete strict":
+            assert cluster.run("root", line)[0]["pending_id"]
+        for line in "user revoke-role rota strict", "user delete app", "role delete strict":
+            assert "pending_id" not in cluster.run("root", line)[0], line
 
 
 @pytest.mark.parametrize("later", ["rule", "issuer", "pending issuer"])
