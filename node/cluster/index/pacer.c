@@ -28,11 +28,10 @@
 /* A new time has this fraction of the weight in the moving average. */
 #define AVERAGE_DIVISOR 8
 
-/* The pause is this many times as long as its step for each other entry since the previous step. A
+/* The pause is as long as the step for each other entry since the previous step, up to this many. A
  * longer pause admits more entries, so clients that commit without a break reach the maximum. */
-#define PAUSE_FACTOR_PER_ENTRY 2
-#define PAUSE_FACTOR_MAX       9
-#define PAUSE_NS_MAX           (250 * MS)
+#define PAUSE_FACTOR_MAX 9
+#define PAUSE_NS_MAX     (250 * MS)
 /* The node's other threads need a chance to take the proposer, whose mutex is not fair. */
 #define PAUSE_NS_MIN (MS / 50)
 #define POLL_NS      (MS / 2)
@@ -52,7 +51,7 @@ void sr_index_pacer_record(struct sr_index_pacer *pacer, struct sr_index_step st
 {
     uint64_t *last_index = &pacer->step_indexes[SR_INDEX_PACER_WINDOW - 1];
     uint64_t other_entries = increase(*last_index + 1, sample.applied_index);
-    uint64_t factor = clamp(PAUSE_FACTOR_PER_ENTRY * other_entries, 0, PAUSE_FACTOR_MAX);
+    uint64_t factor = clamp(other_entries, 0, PAUSE_FACTOR_MAX);
     /* One stalled commit must not lengthen the next dozens of steps. */
     uint64_t commit_ns =
         clamp(increase(step.proposed_ns + step.apply_ns, sample.now_ns), 0, STEP_NS_MAX);

@@ -97,7 +97,7 @@ static void a_hundred_calls_per_second_hardly_slow_a_build(void **state)
 static void busy_clients_leave_a_tenth_of_the_time(void **state)
 {
     (void)state;
-    for (uint64_t rate = 1000; rate <= 100000; rate *= 10) {
+    for (uint64_t rate = 2000; rate <= 200000; rate *= 10) {
         struct model model = settled((struct model){.unit_ns = 500, .entry_rate = rate});
         assert_in_range(run(&model, 10 * SECOND).permille, 80, 100);
         model.entry_rate = 0;
