@@ -246,7 +246,7 @@ def store(tmp_path_factory, strongroom):
 
 @pytest.fixture(scope="module")
 def other_position(tmp_path_factory):
-    """From another cluster, as each takeover creates one. The last test has real takeovers."""
+    """From an unrelated cluster. The last test has real takeovers."""
     cursor = tmp_path_factory.mktemp("other") / "cursor"
     run(STRONGROOM, "dev", "--", STRONGROOM, "changes", PATTERN, "--cursor", cursor)
     return bytes.fromhex(cursor.read_text())
@@ -390,7 +390,7 @@ def start_again(store, earlier_pages, values):
     return page
 
 
-def test_a_promotion_replaces_only_the_lost_history_and_its_undoing_all(regions, strongroom):
+def test_a_promotion_and_its_undoing_replace_only_the_lost_history(regions, strongroom):
     cluster = regions.cluster
     with connected(cluster, strongroom) as store:
         put_plan(store, "a", "replicated")
@@ -408,16 +408,20 @@ def test_a_promotion_replaces_only_the_lost_history_and_its_undoing_all(regions,
         with pytest.raises(strongroom.errors.Replaced) as replaced:
             store.client.changes(PATTERN, lost.position)
         assert replaced.value.details == {"fork_revision": str(kept.complete_revision)}
-        pages.append(start_again(store, [lost], ["replicated", "erased by the promoted cluster"]))
+        promoted = start_again(store, [lost], ["replicated", "erased by the promoted cluster"])
         feed.hide(cluster, store.client, "person/b/")
         feed.confirm_erasure(cluster, "person/b/", wait_s=0)
     cluster.strongroom("backup", "create")
 
-    # The first history is back with all of its writes. Its positions must still fail, because their copies have the erased person.
+    # The first history is back with all of its writes, so its feeds continue, and learn of the erasure in the second.
     cluster.secondary[0].kill()
     cluster.nodes = list(cluster.primary)
     undo_takeover(regions, cluster.primary)
     cluster.primary[0].start()
     cluster.wait_ready()
     with connected(cluster, strongroom) as store:
-        start_again(store, pages, ["not replicated"])
+        for reader in READERS:
+            for page, types_left in (kept, ["put", "erase"]), (lost, ["erase"]):
+                changes = read(reader, store, position=page.position).changes
+                assert [change.type for change in changes] == types_left and changes[-1].subject == "person/b/"
+        start_again(store, [promoted], ["not replicated"])

@@ -526,6 +526,10 @@ static int update_state(struct sr_staged *staged, struct sr_err *err)
     SR_TRY_PREFIX(sr_indexes_rebuild(writer->store, &rebuild, err), err, "build indexes");
     SR_TRY(sr_control_install_finish(install, writer->store, options->keys_point, &staged->merged,
                                      err));
+    /* Only a new cluster has consumers of its change feed. A test of the backups has none. */
+    if (options->skips_revisions) {
+        SR_TRY(sr_control_install_markers(install, staged->state.revision, err));
+    }
     /* The keys can show an erasure that no backup has. Without a row for it, a later recovery from
      * an old disk would revive the person. But a compromised member may have forged distrusted
      * keys. */

@@ -3,23 +3,28 @@
  * Packs and checks the position of a change feed. Integers are big-endian:
  *
  *    checksum u32, phase u8, cluster ID u64, the store's revision u64 and its commit time u64,
- *    revision u64, sub u32, next key
+ *    revision u64, sub u32, store ID u64 if the phase has HAS_STORE_ID, next key
  *
  * The checksum is a CRC-32C of the request's range and pattern, and of the rest. It catches a
  * position that is corrupt, or is used for other keys, either of which would silently skip
  * changes. No signature is needed, because a position only selects among what its caller may read.
  *
  * A page omits the records that are hidden or purged when it is read, so a position depends on all
- * revisions up to the one at which it was issued. It survives a promotion if the new cluster has
- * that revision, because a promotion writes a marker for each change that it merges (decision
- * 0421). A restore takes the hidden subjects from their newest keys, without any marker. So a
- * restore or a recovery invalidates all positions, even those before the first lost write.
+ * revisions up to the one at which it was issued. It survives a takeover if the new cluster has
+ * that revision, because a takeover writes a marker for each change that it merges (decision 0421).
+ *
+ * The store ID shows that a position of another cluster is that of a predecessor or a sibling, and
+ * the gaps of the timeline then distinguish those. A position from feature level 1 has none, and so
+ * survives only promotions. That is necessary, because release 0.9.0 can restore its history, and
+ * omits some markers.
  */
 #include "storage/state/history/feed_position.h"
 
 #include <string.h>
 
 #include "base/crc32.h"
+#include "proto/generation.h"
+#include "proto/level.h"
 #include "proto/message.h"
 #include "proto/rejection.h"
 #include "proto/shared.h"
@@ -30,6 +35,23 @@
 
 #define CHECKSUM_BYTES 4
 #define ISSUED_OFFSET  (CHECKSUM_BYTES + 1 + 8) /* of the store's revision */
+#define HAS_STORE_ID   0x80
+
+/* Where and when a position was issued. */
+struct origin {
+    uint64_t store_id; /* 0: unknown */
+    /* The ID in the store's options, which a restore or a recovery changes, but a promotion does
+     * not. */
+    uint64_t cluster_id;
+    int64_t revision;
+    uint64_t commit_ms;
+};
+
+static uint64_t store_id_of(struct sr_store *store)
+{
+    SR_SHARED const Strongroom__Membership *membership = sr_store_membership(store);
+    return sr_generation_of(membership, membership->lineage, store->options.cluster_id).store_id;
+}
 
 /* @packed has at least the checksum's own bytes, which are skipped. */
 static uint32_t checksum_of(const Strongroom__V1__ChangesRequest *request, struct sr_bytes packed)
@@ -51,13 +73,17 @@ void sr_feed_position_pack(const struct sr_feed_position *position,
                            const Strongroom__V1__ChangesRequest *request,
                            const struct sr_view *view, struct sr_buf *out)
 {
+    bool has_store_id = sr_store_feature_level(view->store) >= SR_LEVEL_CONTINUED_FEEDS;
     sr_buf_append_u32(out, 0);
-    sr_buf_append_u8(out, (uint8_t)position->phase);
+    sr_buf_append_u8(out, (uint8_t)(position->phase | (has_store_id ? HAS_STORE_ID : 0)));
     sr_buf_append_u64(out, view->store->options.cluster_id);
     sr_buf_append_u64(out, (uint64_t)view->state.revision);
     sr_buf_append_u64(out, view->state.timeline.commit_ms);
     sr_buf_append_u64(out, (uint64_t)position->revision);
     sr_buf_append_u32(out, position->sub);
+    if (has_store_id) {
+        sr_buf_append_u64(out, store_id_of(view->store));
+    }
     sr_buf_append(out, position->next_key.data, position->next_key.size);
     sr_put_u32(out->data, checksum_of(request, sr_buf_bytes(out)));
 }
@@ -68,29 +94,29 @@ static bool precedes_known_gaps(const struct sr_timeline *timeline, int64_t revi
     return revision < timeline->gaps[SR_GAPS_MAX - 1].after;
 }
 
-/* Whether no promotion since the revision @issued has lost it. A promotion skips all revisions that
- * its predecessor may have issued after the fork, so a lost one is in a gap. */
-static bool is_kept_by_promotions(const struct sr_view *view, int64_t issued)
+/* Whether the cluster of @view is that of @origin, or has taken over its revision. */
+static bool descends_from(const struct sr_view *view, const struct origin *origin)
 {
     const struct sr_timeline *timeline = &view->state.timeline;
-    if (issued >= sr_timeline_restored_at(timeline)) {
-        return true;
+    bool is_same_cluster = origin->cluster_id == view->store->options.cluster_id;
+    if (origin->revision >= sr_timeline_restored_at(timeline)) {
+        return is_same_cluster;
     }
+    /* A takeover skips all revisions that its predecessor may have issued after the fork, and those
+     * of earlier siblings. So a revision that it lacks is in a gap. */
     SR_SHARED const Strongroom__Membership *membership = sr_store_membership(view->store);
-    return membership->rehearsal == NULL && !precedes_known_gaps(timeline, issued) &&
-           !sr_timeline_skips(timeline, issued);
+    return (is_same_cluster || origin->store_id == store_id_of(view->store)) &&
+           membership->rehearsal == NULL && !precedes_known_gaps(timeline, origin->revision) &&
+           !sr_timeline_skips(timeline, origin->revision);
 }
 
-/* Whether the history of @view has all that the cluster @cluster_id had at the revision @issued.
- * That is the ID in the store's options, which a restore or a recovery changes, but a promotion
- * does not. */
-static bool has_history(const struct sr_view *view, uint64_t cluster_id, int64_t issued,
-                        uint64_t issued_ms)
+/* Whether the history of @view has all that the cluster of @origin had at that moment. */
+static bool has_history(const struct sr_view *view, const struct origin *origin)
 {
     /* A cluster whose disks were all rolled back keeps its ID, and reuses revisions. The read is
      * linearizable, so a revision beyond the view's does not merely mean that this node lags. */
-    return cluster_id == view->store->options.cluster_id && is_kept_by_promotions(view, issued) &&
-           issued <= sr_view_revision(view) && !sr_history_lacks(view->store, issued, issued_ms);
+    return descends_from(view, origin) && origin->revision <= sr_view_revision(view) &&
+           !sr_history_lacks(view->store, origin->revision, origin->commit_ms);
 }
 
 static enum sr_api_error unpack(const Strongroom__V1__ChangesRequest *request, struct sr_view *view,
@@ -98,23 +124,24 @@ static enum sr_api_error unpack(const Strongroom__V1__ChangesRequest *request, s
 {
     struct sr_reader reader = sr_reader_of(request->position.data, request->position.len);
     uint32_t checksum = sr_read_u32(&reader);
-    uint8_t phase = sr_read_u8(&reader);
-    uint64_t cluster_id = sr_read_u64(&reader);
-    int64_t issued = (int64_t)sr_read_u64(&reader);
-    uint64_t issued_ms = sr_read_u64(&reader);
+    uint8_t flagged_phase = sr_read_u8(&reader);
+    int phase = flagged_phase & ~HAS_STORE_ID;
+    struct origin origin = {.cluster_id = sr_read_u64(&reader)};
+    origin.revision = (int64_t)sr_read_u64(&reader);
+    origin.commit_ms = sr_read_u64(&reader);
     ret->revision = (int64_t)sr_read_u64(&reader);
     ret->sub = sr_read_u32(&reader);
+    origin.store_id = (flagged_phase & HAS_STORE_ID) != 0 ? sr_read_u64(&reader) : 0;
     struct sr_bytes key = sr_read_bytes(&reader, sr_reader_left(&reader));
     if (reader.failed || checksum != checksum_of(request, sr_bytes_from(request->position)) ||
         phase < SR_FEED_START || phase > SR_FEED_RESTORE || ret->revision < 1 ||
-        ret->revision - (phase == SR_FEED_EVENTS) > issued ||
+        ret->revision - (phase == SR_FEED_EVENTS) > origin.revision ||
         (key.size == 0) != (phase == SR_FEED_EVENTS)) {
         return SR_API_POSITION_INVALID;
     }
     ret->phase = (enum sr_feed_phase)phase;
     sr_buf_append(&ret->next_key, key.data, key.size);
-    return has_history(view, cluster_id, issued, issued_ms) ? SR_API_NONE
-                                                            : SR_API_POSITION_REPLACED;
+    return has_history(view, &origin) ? SR_API_NONE : SR_API_POSITION_REPLACED;
 }
 
 static enum sr_api_error start(const Strongroom__V1__ChangesRequest *request,
@@ -132,6 +159,8 @@ static enum sr_api_error start(const Strongroom__V1__ChangesRequest *request,
     }
     ret->phase = SR_FEED_EVENTS;
     ret->revision = after + 1;
+    /* A bare revision does not show when its export was read. That may have omitted a subject that
+     * was hidden only in the lost history, and for which no marker follows. */
     return after < sr_timeline_restored_at(&view->state.timeline) ? SR_API_POSITION_REPLACED
                                                                   : SR_API_NONE;
 }

@@ -104,6 +104,11 @@ int sr_control_install_rules(struct sr_control_install *install, struct sr_store
 int sr_control_install_finish(struct sr_control_install *install, struct sr_store *store,
                               struct sr_keys_point keys, struct sr_control_installed *ret,
                               struct sr_err *err);
+/* For a restore of the records at the revision @fork, after sr_control_install_override_keys and
+ * step 3. Writes a marker for each subject that the imported keys have hidden or shown, so that a
+ * change feed can continue. Flushes the store. Errors are those of step 3. */
+int sr_control_install_markers(struct sr_control_install *install, int64_t fork,
+                               struct sr_err *err);
 void sr_control_install_close(struct sr_control_install *install); /* accepts NULL */
 SR_DEFINE_AUTO_PTR(sr_control_install_close, struct sr_control_install *);
 

@@ -130,6 +130,22 @@ int sr_control_find_erased(struct sr_control_install *install, struct sr_keys_po
                             : SR_OK;
 }
 
+static bool has_own_request_row(const struct sr_control_install *install, struct sr_keys_point keys,
+                                struct sr_bytes prefix)
+{
+    (void)keys;
+    uint8_t id[SR_CONTROL_ID_BYTES];
+    sr_control_id(SR_CONTROL_KIND(HIDDEN), prefix, id);
+    return sr_control_index_find(&install->own, id) != NULL;
+}
+
+int sr_control_find_requested(struct sr_control_install *install, struct sr_buf *out,
+                              struct sr_err *err)
+{
+    return list_subjects(install, (struct sr_keys_point){0}, &(struct wanted_patterns){0},
+                         has_own_request_row, out, err);
+}
+
 static bool has_newer_date(const struct sr_control_install *install, struct sr_keys_point keys,
                            struct sr_bytes prefix)
 {

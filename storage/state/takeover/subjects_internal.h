@@ -82,5 +82,9 @@ void sr_install_mark_held(const struct sr_control_install *install, struct sr_co
  */
 bool sr_install_needs_erasure(const struct sr_control_install *install,
                               const struct sr_control_row *row, struct sr_keys_point keys);
+/* As sr_control_find_erased, for the subjects of which the store had a row `hidden`, even a
+ * tombstone, before the install. */
+int sr_control_find_requested(struct sr_control_install *install, struct sr_buf *out,
+                              struct sr_err *err);
 
 #endif

@@ -34,7 +34,7 @@ from harness.faults.chaos import (
 )
 from harness.faults.charts import CHARTS, Charts
 from harness.faults.consumer import Consumer
-from harness.faults.takeovers import TAKEOVERS, promote_and_return, take_over
+from harness.faults.takeovers import TAKEOVERS, take_over
 from harness.runner.soak import seed_of_run
 
 IS_LONG = MINUTES >= LONG_MINUTES
@@ -132,11 +132,7 @@ class Administrator:
         take_over(self.cluster.deployment, takeover)
         self.succeeded[takeover.__name__] += 1
         self.check(node)
-        if takeover is promote_and_return:  # it has lost no write, so the feed continues
-            self.consumer.check()
-        else:
-            self.consumer.check_replaced(node)
-            self.consumer.start()
+        self.consumer.check()  # the takeover has lost no write, so the feed continues
 
     def settle(self):
         """Without faults, all erasures and key rotations must complete."""

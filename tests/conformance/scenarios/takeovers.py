@@ -133,6 +133,7 @@ class Takeovers:
             cluster.strongroom("backup", "create")  # a restore reaches back only to the first full backup
             open_puts = {"care/before-restore": start_withheld_put(proxy, unlucky, "care/before-restore")}
             fork = cluster.revision()
+            kept = client.changes(keys="care/", position=page["position"])["position"]
             client.put(key="care/lost", value=b"")
             position = client.changes(keys="care/", position=page["position"])["position"]
             deployment.wait_backed_up()
@@ -148,6 +149,8 @@ class Takeovers:
 
             error = client.start("changes", keys="care/", position=position).error(kind="replaced")
             assert error["details"] == {"fork_revision": str(fork)}
+            page = client.changes(keys="care/", position=kept)
+            assert [change["key"] for change in page["changes"]] == ["care/disaster"]
             stored = {
                 one["key"]: (one["mod_revision"], one["version"]) for one in client.list(prefix="care/")["records"]
             }

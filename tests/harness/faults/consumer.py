@@ -2,13 +2,10 @@
 """A consumer of the change feed that keeps a copy of the charts (charts.py) during faults.
 
 It reads each page from a random node, and the pages are short, so positions move between nodes and end within transactions.
-The charts are retained, so nothing but a restore or a recovery may invalidate a position.
+The charts are retained, and the takeovers lose no write, so nothing may invalidate a position.
 """
 
 import collections
-
-import grpc
-import pytest
 
 from harness import messages as m
 from harness.faults.charts import CHARTS, call
@@ -21,9 +18,6 @@ class Consumer:
     def __init__(self, charts):
         self.charts = charts
         self.counts = collections.Counter()
-        self.start()
-
-    def start(self):
         self.position = b""
         self.copy = {}  # by key: (mod_revision, value)
         self.received = set()  # (key, mod_revision) of each put and delete
@@ -80,9 +74,3 @@ class Consumer:
             if one.revision > self.start_revision
         }
         assert written <= self.received, f"the feed has omitted {written - self.received}"
-
-    def check_replaced(self, node):
-        """Checks that a restored or recovered cluster rejects the position."""
-        with node.channel() as channel, pytest.raises(grpc.RpcError) as rejected:
-            self.request_page(channel)
-        assert "a takeover has replaced" in rejected.value.details()
