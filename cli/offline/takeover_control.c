@@ -114,4 +114,8 @@ void takeover_print_merged(const struct sr_control_installed *merged)
                        "audit log's entries restore.merge name the pattern",
                        merged->conflicting_erasures);
     }
+    if (merged->unenforced.count > 0) {
+        char text[SR_UNENFORCED_TEXT_BYTES];
+        output_warning("%s", sr_unenforced_indexes_text(&merged->unenforced, text));
+    }
 }

@@ -219,6 +219,10 @@ static void add_counts(struct sr_control_installed *sum, const struct sr_control
     sum->purges += more->purges;
     sum->held_purges += more->held_purges;
     sum->dates += more->dates;
+    /* Each install can find the same indexes again, so these do not add up. */
+    if (more->unenforced.count > sum->unenforced.count) {
+        sum->unenforced = more->unenforced;
+    }
 }
 
 static int install_control_rows(struct sr_create *create, struct sr_store *store,

@@ -17,6 +17,7 @@
 #include "cli/offline/restore/restore.h"
 #include "cli/util/output.h"
 #include "cli/util/progress.h"
+#include "proto/level.h"
 #include "proto/message.h"
 #include "proto/shared.h"
 #include "storage/backup/restore/archive_start.h"
@@ -348,6 +349,12 @@ int restore_confirm_losses(void *arg, const struct sr_stage_result *result, stru
     restore->takeover.may_lack_keys = restore_list_lost_keys(losses, result);
     restore_list_distrusted_erasures(losses, &restore->takeover, result);
     restore_list_unknown_leases(losses, result);
+    /* The new cluster has the level of its configuration, whatever that of the backups is. */
+    const struct sr_unenforced_indexes *unenforced = &result->staged.merged.unenforced;
+    if (unenforced->count > 0 &&
+        restore->config->cluster.max_feature_level < SR_LEVEL_INDEX_REPAIRS) {
+        losses_list(losses, SR_LOSS(UNENFORCED_INDEX, NULL, unenforced->first));
+    }
     const struct sr_err *audit_loss = restore->later_plan_loss.status != SR_OK
                                           ? &restore->later_plan_loss
                                           : &result->later_audit_loss;

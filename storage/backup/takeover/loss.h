@@ -146,6 +146,10 @@
     X(KEYLESS_RECORDS, false,                                                                      \
       "%" PRIu64 " records or retained versions have no key, and are not restored",                \
       "if their keys are elsewhere, add that location as another --from")                          \
+    X(UNENFORCED_INDEX, false,                                                                     \
+      "the unique index %s is not enforced, because the records violate it, and feature level 1"   \
+      " cannot suspend it",                                                                        \
+      "remove cluster.max_feature_level from the configuration, or restore a later point")         \
     X(UNAUDITED_PREFIX, false,                                                                     \
       "the new policy does not audit reads of \"%s\": unless it has subjects, the role root can"   \
       " read it without a grant",                                                                  \

@@ -25,7 +25,20 @@
 #define SR_STORAGE_STATE_TAKEOVER_INSTALL_H
 
 #include "base/cleanup.h"
+#include "proto/limits.h"
 #include "storage/state/audit/audit_offline.h"
+
+/* The unique indexes that a source had ready, and whose rule the new cluster does not enforce. */
+struct sr_unenforced_indexes {
+    size_t count;
+    char first[SR_INDEX_NAME_BYTES_MAX + 1]; /* its name */
+};
+
+#define SR_UNENFORCED_TEXT_BYTES 256
+
+/* Describes @indexes, of which there is at least one, for the operator. Returns @out. */
+const char *sr_unenforced_indexes_text(const struct sr_unenforced_indexes *indexes,
+                                       char out[SR_UNENFORCED_TEXT_BYTES]);
 
 /* How many rows were selected. The counts are for the operator's report. The held and conflicting
  * ones are separate because those records still exist, although a source had removed them. */
@@ -41,8 +54,9 @@ struct sr_control_installed {
     /* Those that were not, because the store cannot have their subject pattern beside its own. */
     uint64_t conflicting_erasures;
     uint64_t purges;
-    uint64_t held_purges; /* those that a legal hold has prevented */
-    uint64_t dates;       /* retain-until dates that were set or removed */
+    uint64_t held_purges;                    /* those that a legal hold has prevented */
+    uint64_t dates;                          /* retain-until dates that were set or removed */
+    struct sr_unenforced_indexes unenforced; /* of all rows, not only the selected ones */
 };
 
 /* The log entry as of which a restore has the subject keys. Zeros: they came with the records. The

@@ -21,6 +21,7 @@
 #include <string.h>
 
 #include "base/secret.h"
+#include "proto/level.h"
 #include "proto/lineage.h"
 #include "proto/rejection.h"
 #include "storage/mvcc/control/control_table.h"
@@ -284,7 +285,8 @@ static int apply_policy_effects(struct sr_control_install *install, struct sr_ch
 
 /* Stores the result in the membership, because the command that promotes gets it from the status of
  * the leader. It also makes follows_promotion reject a second install in this entry. */
-static int record_result(const struct sr_control_install *install, struct sr_err *err)
+static int record_result(const struct sr_control_install *install,
+                         const struct sr_unenforced_indexes *unenforced, struct sr_err *err)
 {
     struct sr_store *store = install->store;
     SR_SHARED const Strongroom__Membership *before =
@@ -294,8 +296,17 @@ static int record_result(const struct sr_control_install *install, struct sr_err
     merge.rows = sr_control_change_count(sr_buf_bytes(&install->newer_list));
     merge.omitted = install->omitted + install->held_erasures + install->conflicting_erasures +
                     install->held_purges + install->dropped_actions + install->unreadable_dates;
-    merge.losses = install->command->losses;
-    merge.n_losses = install->command->n_losses;
+    char *losses[SR_PROMOTION_LOSSES_MAX + 1];
+    merge.losses = losses;
+    for (; merge.n_losses < install->command->n_losses; merge.n_losses++) {
+        losses[merge.n_losses] = install->command->losses[merge.n_losses];
+    }
+    /* The text is replicated state, so a change of its wording needs a feature level. */
+    char text[SR_UNENFORCED_TEXT_BYTES];
+    if (unenforced->count > 0 && sr_apply_feature_level(store) >= SR_LEVEL_INDEX_REPAIRS) {
+        (void)sr_unenforced_indexes_text(unenforced, text);
+        losses[merge.n_losses++] = text;
+    }
     Strongroom__Membership next = *before;
     next.epoch++;
     next.merge = &merge;
@@ -351,10 +362,10 @@ static int run_steps(struct sr_change *change, const Strongroom__Command *comman
         origin.operation = OPERATION;
     }
     SR_TRY(audit_losses(install, err));
-    SR_TRY(sr_control_install_finish(install, store, (struct sr_keys_point){0},
-                                     &(struct sr_control_installed){0}, err));
+    struct sr_control_installed installed;
+    SR_TRY(sr_control_install_finish(install, store, (struct sr_keys_point){0}, &installed, err));
     SR_TRY(record_inherited(install, err));
-    return record_result(install, err);
+    return record_result(install, &installed.unenforced, err);
 }
 
 int sr_control_install_apply(struct sr_change *change, const Strongroom__Command *command,

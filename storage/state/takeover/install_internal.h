@@ -166,6 +166,9 @@ int sr_control_remove_omitted_actions(struct sr_control_install *install, struct
 /* Drops and creates indexes. In apply, their builds would be unbounded, and are left to the
  * leader. */
 int sr_control_install_indexes(struct sr_control_install *install, struct sr_err *err);
+/* Sets the zeroed @ret, after the indexes are installed. Fails only if a row is invalid. */
+int sr_control_find_unenforced(struct sr_control_install *install,
+                               struct sr_unenforced_indexes *ret, struct sr_err *err);
 
 /* ---- install_purges.c ---- */
 

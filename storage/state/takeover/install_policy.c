@@ -492,6 +492,14 @@ static int unpack_index(struct sr_control_install *install, const struct sr_cont
     return SR_OK;
 }
 
+static bool has_same_definition(const Strongroom__V1__IndexStatus *a,
+                                const Strongroom__V1__IndexStatus *b)
+{
+    const Strongroom__V1__IndexCreateRequest first = sr_index_definition_of(a);
+    const Strongroom__V1__IndexCreateRequest second = sr_index_definition_of(b);
+    return sr_index_definitions_equal(&first, &second);
+}
+
 /* A failed index may have been created again, so it gets another build too. It stays if that needs
  * no drop, because a promotion cannot wait for the drop, and would lose the index. */
 static bool can_stay(const struct sr_store *store, const Strongroom__V1__IndexStatus *own,
@@ -501,9 +509,7 @@ static bool can_stay(const struct sr_store *store, const Strongroom__V1__IndexSt
                           !sr_index_can_restart(store, own))) {
         return false;
     }
-    const Strongroom__V1__IndexCreateRequest ours = sr_index_definition_of(own);
-    const Strongroom__V1__IndexCreateRequest theirs = sr_index_definition_of(newer);
-    return sr_index_definitions_equal(&ours, &theirs);
+    return has_same_definition(own, newer);
 }
 
 /* Drops @own, unless it can stay. Its build then ends before the second pass, and so must get the
@@ -555,4 +561,44 @@ int sr_control_install_indexes(struct sr_control_install *install, struct sr_err
         SR_TRY(newer != NULL ? install_index(install, newer->name, newer, err) : SR_OK);
     }
     return finish_indexes(install, err);
+}
+
+/* This compares the result with the rows, and so covers every cause: feature level 1 cannot suspend
+ * an index, and a promotion can neither replace one nor exceed their limit. */
+int sr_control_find_unenforced(struct sr_control_install *install,
+                               struct sr_unenforced_indexes *ret, struct sr_err *err)
+{
+    struct sr_control_rows rows =
+        sr_control_rows_of(&install->merged, SR_CONTROL_KIND(INDEX), SR_CONTROL_KIND(INDEX));
+    SR_SHARED const Strongroom__V1__PolicyState *state =
+        sr_system_record_current(install->store, SR_SYSTEM_POLICY);
+    for (size_t i = 0; i < rows.count; i++) {
+        const Strongroom__V1__IndexStatus *wanted = NULL;
+        sr_arena_reset(&install->arena);
+        SR_TRY(unpack_index(install, &rows.list[i], &wanted, err));
+        if (wanted == NULL || !sr_index_guarantees_uniqueness(wanted)) {
+            continue;
+        }
+        const Strongroom__V1__IndexStatus *own = sr_index_named(state, wanted->name);
+        bool is_enforced =
+            own != NULL && sr_index_guarantees_uniqueness(own) && has_same_definition(own, wanted);
+        if (!is_enforced && ret->count++ == 0) {
+            (void)snprintf(ret->first, sizeof(ret->first), "%s", wanted->name);
+        }
+    }
+    return SR_OK;
+}
+
+const char *sr_unenforced_indexes_text(const struct sr_unenforced_indexes *indexes,
+                                       char out[SR_UNENFORCED_TEXT_BYTES])
+{
+    char others[64] = "";
+    if (indexes->count > 1) {
+        (void)snprintf(others, sizeof(others), " (the first of %zu)", indexes->count);
+    }
+    (void)snprintf(out, SR_UNENFORCED_TEXT_BYTES,
+                   "the unique index %s%s is not enforced as it was before the takeover, so "
+                   "duplicates are accepted: see `strongroom index list`",
+                   indexes->first, others);
+    return out;
 }

@@ -147,7 +147,8 @@ def test_a_unique_index_that_was_redefined_still_rejects_duplicates(site):
     back_up_changes(cluster)
     site.first.kill()
     start_standbys(site)
-    assert promote(site).returncode == 1  # the later definition is omitted
+    done = promote(site)  # the later definition is omitted
+    assert done.returncode == 1 and "unique index badge is not enforced" in done.stderr, done.stderr
     cluster.wait_ready()
     assert cluster.strongroom("put", "staff/2", '{"badge":"a"}', check=False).returncode == 4
 
