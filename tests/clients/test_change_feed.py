@@ -13,11 +13,11 @@ import types
 
 import pytest
 
-from clients import feed
 from harness.backup.disasters import undo_takeover
 from harness.cluster import BUILD, STRONGROOM, WAIT_TIMEOUT_S, Cluster
 from harness.command import Command, becomes_readable, next_line
 from harness.dev_node import run
+from harness.erasure import feed
 from harness.erasure.cluster import PATTERN
 
 Change = collections.namedtuple("Change", "type revision key subject value before_revision", defaults=("", "", "", 0))

@@ -9,11 +9,11 @@ import shutil
 
 import pytest
 
-from clients import feed
 from harness.backup import recover as recovering
 from harness.backup.restore import BackedUpCluster
 from harness.backup.site import unreachable
 from harness.backup.takeover import LATER_BACKUPS, SERVED_SINCE, accept_losses
+from harness.erasure import feed
 from harness.erasure.cluster import PATTERN, restore_new_cluster
 
 

@@ -14,10 +14,11 @@ import sys
 
 import pytest
 
-from clients import feed, postgres
+from clients import postgres
 from harness.backup.restore import BackedUpCluster
 from harness.backup.witnesses import unwitnessed
 from harness.cluster import wait_for
+from harness.erasure import feed
 from harness.erasure.cluster import PATTERN
 from harness.library import python
 
