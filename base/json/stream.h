@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Streams JSON (RFC 8259) for the gateway, whose responses are too large for a tree
+ * Streams JSON (RFC 8259) for the gateway and for exports, which are too large for a tree
  * (object.h). Each call appends one element; commas are added automatically.
  */
 #ifndef SR_BASE_JSON_STREAM_H
@@ -25,6 +25,9 @@ void sr_json_end(struct sr_json *json, char bracket);
 void sr_json_text(struct sr_json *json, const char *name, const char *text);
 /* Writes a base64 string. */
 void sr_json_bytes(struct sr_json *json, const char *name, struct sr_bytes value);
+/* Writes the member that sr_json_set_bytes (object.h) would set, exactly as Jansson prints it.
+ * @name must not be NULL. */
+void sr_json_text_or_base64(struct sr_json *json, const char *name, struct sr_bytes value);
 void sr_json_number(struct sr_json *json, const char *name, uint64_t value);
 void sr_json_integer(struct sr_json *json, const char *name, int64_t value);
 void sr_json_bool(struct sr_json *json, const char *name, bool value);

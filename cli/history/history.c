@@ -1,19 +1,14 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Implements `strongroom history`. It calls History/List itself, because the library's results lack
- * the origins of imported versions.
+ * Implements `strongroom history`.
  */
 #include <inttypes.h>
 
 #include "base/rfc3339.h"
 #include "cli/core/command.h"
 #include "cli/kv/records.h"
-#include "proto/access_change.h"
-#include "proto/history.pb-c.h"
-#include "proto/origin_json.h"
 
 #define PAGE_CHANGES_MAX 1000
-#define PAGE_MEMORY_MAX  ((size_t)64 * 1024 * 1024)
 #define ROWS_MAX         1000 /* of one table, to bound its memory */
 
 /* The optional columns. VERIFIED is a column because a claimed name could imitate a mark in it. */
@@ -43,12 +38,12 @@ static void open_table(struct output_table *table, struct layout layout)
 
 /* Ends @table if @page needs a column that it lacks. */
 static void fit_layout(struct layout *layout, struct output_table *table,
-                       const Strongroom__V1__HistoryResponse *page)
+                       const struct strongroom_result *page)
 {
     const struct layout old = *layout;
-    for (size_t i = 0; i < page->n_versions; i++) {
-        layout->has_verified |= page->versions[i]->end_user_verified != 0;
-        layout->has_origin |= page->versions[i]->origin != NULL;
+    for (size_t i = 0; i < page->change_count; i++) {
+        layout->has_verified |= page->changes[i].end_user_verified;
+        layout->has_origin |= page->changes[i].origin != NULL;
     }
     if (layout->has_verified != old.has_verified || layout->has_origin != old.has_origin) {
         output_table_close(table);
@@ -61,8 +56,9 @@ static void add_text(struct output_table *table, size_t column, const char *text
 }
 
 static void add_row(struct output_table *table, const struct strongroom_change *change,
-                    const Etcdserverpb__Origin *origin, struct layout layout)
+                    struct layout layout)
 {
+    const struct strongroom_origin *origin = change->origin;
     char time[SR_RFC3339_CHARS];
     if (table->rows == 0 || table->rows > ROWS_MAX) {
         output_table_close(table);
@@ -94,83 +90,35 @@ static void add_row(struct output_table *table, const struct strongroom_change *
     }
 }
 
-static struct strongroom_bytes bytes_of(ProtobufCBinaryData binary)
-{
-    return (struct strongroom_bytes){(const char *)binary.data, binary.len};
-}
-
-static void print_version(struct output_table *table, const Strongroom__V1__Version *version,
-                          struct layout layout, bool has_value)
-{
-    const Mvccpb__KeyValue *kv = version->kv;
-    const struct strongroom_change change = {.record = {.key = bytes_of(kv->key),
-                                                        .value = bytes_of(kv->value),
-                                                        .create_revision = kv->create_revision,
-                                                        .mod_revision = kv->mod_revision,
-                                                        .version = kv->version,
-                                                        .lease = kv->lease},
-                                             .is_delete = version->deleted,
-                                             .time_ms = version->time_ms,
-                                             .size = version->size,
-                                             .author = version->author,
-                                             .on_behalf_of = version->on_behalf_of,
-                                             .purpose = version->purpose,
-                                             .end_user_verified = version->end_user_verified};
-    if (output_is_json()) {
-        json_t *line = records_change_json(&change, has_value);
-        sr_json_set_origin(line, version->origin);
-        output_object(line);
-    } else {
-        add_row(table, &change, version->origin, layout);
-    }
-}
-
-/* Sets @ret to the page of @request, which is in @arena. Returns the exit code. */
-static int fetch_page(struct command_context *ctx, const Strongroom__V1__HistoryRequest *request,
-                      struct sr_arena *arena, const Strongroom__V1__HistoryResponse **ret)
-{
-    const struct strongroom_options options = {.flags = STRONGROOM_REPEATABLE};
-    SR_AUTO(sr_buf_wipe) struct sr_buf packed = {0};
-    sr_message_append(&packed, &request->base);
-    sr_arena_reset(arena); /* only now, because it has the page token */
-    if (strongroom_call(command_client(ctx), sr_method(SR_METHOD_HISTORY_LIST)->path,
-                        text_of(&packed), &options, command_result(ctx)) != STRONGROOM_OK) {
-        return command_fail(ctx);
-    }
-    const struct strongroom_bytes response = ctx->result->packed;
-    *ret = (const Strongroom__V1__HistoryResponse *)sr_message_unpack(
-        &strongroom__v1__history_response__descriptor, arena, (const uint8_t *)response.data,
-        response.size, NULL);
-    bool is_valid = *ret != NULL;
-    for (size_t i = 0; is_valid && i < (*ret)->n_versions; i++) {
-        is_valid = (*ret)->versions[i]->kv != NULL;
-    }
-    return is_valid ? EXIT_DONE
-                    : output_failure(ctx->command, EXIT_FAILED, NULL, "the response is invalid");
-}
-
-/* Prints the pages of @request. Returns the exit code. */
-static int print_pages(struct command_context *ctx, Strongroom__V1__HistoryRequest request)
+/* Prints the pages that @bounds and @options select. Returns the exit code. */
+static int print_pages(struct command_context *ctx, const struct strongroom_bounds *bounds,
+                       struct strongroom_options options)
 {
     int64_t limit = ctx->options.limit > 0 ? ctx->options.limit : INT64_MAX;
     SR_AUTO(output_table_close) struct output_table table = {0};
-    SR_AUTO(sr_arena_close) struct sr_arena arena;
-    sr_arena_init(&arena, PAGE_MEMORY_MAX);
-    struct layout layout = {.has_key = request.range_end.len > 0};
+    SR_AUTO(sr_buf_wipe) struct sr_buf token = {0};
+    struct layout layout = {.has_key = (options.flags & STRONGROOM_PREFIX) != 0};
+    bool has_values = (options.flags & STRONGROOM_KEYS_ONLY) == 0;
+    struct strongroom *client = command_client(ctx);
     int64_t printed = 0;
     do {
-        const Strongroom__V1__HistoryResponse *page = NULL;
-        request.limit = limit - printed < PAGE_CHANGES_MAX ? limit - printed : PAGE_CHANGES_MAX;
-        int code = fetch_page(ctx, &request, &arena, &page);
-        if (code != EXIT_DONE || page == NULL) {
-            return code;
+        options.limit = limit - printed < PAGE_CHANGES_MAX ? limit - printed : PAGE_CHANGES_MAX;
+        if (strongroom_history(client, command_arg(ctx, 0), bounds, text_of(&token), &options,
+                               command_result(ctx)) != STRONGROOM_OK) {
+            return command_fail(ctx);
         }
+        const struct strongroom_result *page = ctx->result;
         fit_layout(&layout, &table, page);
-        for (size_t i = 0; i < page->n_versions; i++, printed++) {
-            print_version(&table, page->versions[i], layout, request.with_values);
+        for (size_t i = 0; i < page->change_count; i++, printed++) {
+            if (output_is_json()) {
+                output_object(records_change_json(&page->changes[i], has_values));
+            } else {
+                add_row(&table, &page->changes[i], layout);
+            }
         }
-        request.page_token = page->next_page_token;
-    } while (request.page_token.len > 0 && printed < limit && !ferror(stdout));
+        sr_buf_clear(&token);
+        sr_buf_append(&token, page->page_token.data, page->page_token.size);
+    } while (token.size > 0 && printed < limit && !ferror(stdout));
     return printed > 0
                ? EXIT_DONE
                : output_failure(ctx->command, EXIT_NOT_FOUND,
@@ -178,7 +126,7 @@ static int print_pages(struct command_context *ctx, Strongroom__V1__HistoryReque
                                 "no change is retained");
 }
 
-static int parse_bounds(struct command_context *ctx, Strongroom__V1__HistoryRequest *ret)
+static int parse_bounds(struct command_context *ctx, struct strongroom_bounds *ret)
 {
     const char *since = option_text(ctx, "--since", NULL);
     const char *until = option_text(ctx, "--until", NULL);
@@ -206,24 +154,17 @@ static int show_history(struct command_context *ctx)
     if (has_values && !output_is_json()) {
         return command_usage(ctx, "--values requires --json; or use `get KEY --revision N`");
     }
-    Strongroom__V1__HistoryRequest request = STRONGROOM__V1__HISTORY_REQUEST__INIT;
-    if (parse_bounds(ctx, &request) != EXIT_DONE) {
+    struct strongroom_bounds bounds = {0};
+    if (parse_bounds(ctx, &bounds) != EXIT_DONE) {
         return EXIT_USAGE;
     }
-    struct sr_bytes key = sr_bytes_of(ctx->args[0]);
-    SR_AUTO(sr_buf_wipe) struct sr_buf end = {0};
-    if (option_is_set(ctx, "--prefix")) {
-        sr_append_prefix_end(key, &end);
-        /* As in etcd, the range of all keys begins with one zero byte. */
-        key.size += key.size == 0;
-    } else if (key.size == 0) {
+    bool is_prefix = option_is_set(ctx, "--prefix");
+    if (!is_prefix && *ctx->args[0] == 0) {
         return command_usage(ctx, "the key is empty");
     }
-    request.key = sr_binary_from(key);
-    request.range_end = sr_binary_from(sr_buf_bytes(&end));
-    request.with_values = has_values;
-    request.oldest_first = option_is_set(ctx, "--oldest-first");
-    return print_pages(ctx, request);
+    uint32_t flags = (is_prefix ? STRONGROOM_PREFIX : 0) | (has_values ? 0 : STRONGROOM_KEYS_ONLY) |
+                     (option_is_set(ctx, "--oldest-first") ? STRONGROOM_OLDEST_FIRST : 0);
+    return print_pages(ctx, &bounds, (struct strongroom_options){.flags = flags});
 }
 
 const struct command history_commands[] = {

@@ -9,6 +9,8 @@
 #include "base/hex.h"
 #include "base/rfc3339.h"
 #include "proto/api_error.h"
+#include "proto/message.h"
+#include "proto/origin_json.h"
 
 #define ROWS_MAX        1000
 #define SHOWN_BYTES_MAX 72 /* of a value in a table */
@@ -48,6 +50,14 @@ json_t *records_change_json(const struct strongroom_change *change, bool has_val
         json_object_set_new(object, "end_user_verified", json_boolean(change->end_user_verified));
     }
     set_text(object, "purpose", change->purpose);
+    if (change->origin != NULL) {
+        Etcdserverpb__Origin origin = ETCDSERVERPB__ORIGIN__INIT;
+        origin.time_ms = change->origin->time_ms;
+        origin.author = sr_unconst(change->origin->author);
+        origin.on_behalf_of = sr_unconst(change->origin->on_behalf_of);
+        origin.purpose = sr_unconst(change->origin->purpose);
+        sr_json_set_origin(object, &origin);
+    }
     return object;
 }
 

@@ -151,6 +151,16 @@ enum strongroom_code strongroom_put(struct strongroom *client, struct strongroom
                                     struct strongroom_bytes value,
                                     const struct strongroom_options *options,
                                     const struct strongroom_result **ret);
+/* Like strongroom_put, for a version that is imported with its @origin. That needs the role
+ * import-history and feature level 2. With a NULL @origin, it is an ordinary put.
+ * - Errors: also the reasons ORIGIN_INVALID, if its time is in the future, and ORIGIN_OUTDATED,
+ *   unless its time is later than the last write of @key. */
+enum strongroom_code strongroom_put_with_origin(struct strongroom *client,
+                                                struct strongroom_bytes key,
+                                                struct strongroom_bytes value,
+                                                const struct strongroom_origin *origin,
+                                                const struct strongroom_options *options,
+                                                const struct strongroom_result **ret);
 /* Deletes a key or range. An empty @key is INVALID, also as a prefix. To delete every record, pass
  * the lowest key, which is one zero byte, with FROM_KEY.
  * - Options: a range, fence, repeat, PREVIOUS.
@@ -224,6 +234,10 @@ void strongroom_txn_get(struct strongroom_txn *txn, struct strongroom_bytes key,
                         const struct strongroom_options *options);
 void strongroom_txn_put(struct strongroom_txn *txn, struct strongroom_bytes key,
                         struct strongroom_bytes value, const struct strongroom_options *options);
+void strongroom_txn_put_with_origin(struct strongroom_txn *txn, struct strongroom_bytes key,
+                                    struct strongroom_bytes value,
+                                    const struct strongroom_origin *origin,
+                                    const struct strongroom_options *options);
 void strongroom_txn_delete(struct strongroom_txn *txn, struct strongroom_bytes key,
                            const struct strongroom_options *options);
 /* Makes subsequently added operations run if a condition does not hold. */

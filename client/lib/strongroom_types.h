@@ -152,6 +152,17 @@ struct strongroom_event {
     struct strongroom_record previous; /* with STRONGROOM_PREVIOUS, if there was one */
 };
 
+/* When and by whom a version was written in the system from which it is imported. The importer
+ * states this, and the cluster does not verify it (docs/operations/import.md). */
+struct strongroom_origin {
+    uint64_t time_ms; /* since 1970 UTC, and not 0; retention counts from it */
+    /* Each has the limits of struct strongroom_caller. "": none. In a put, NULL means the same. */
+    const char *author;
+    const char *on_behalf_of;
+    const char *purpose;
+    uint64_t reserved[4];
+};
+
 /* One change in the history of a key. */
 struct strongroom_change {
     struct strongroom_record record; /* of a delete: only key and mod_revision */
@@ -164,7 +175,8 @@ struct strongroom_change {
     const char *on_behalf_of;
     const char *purpose;
     bool end_user_verified; /* a token proved on_behalf_of; otherwise the call only claimed it */
-    uint64_t reserved[3];
+    const struct strongroom_origin *origin; /* NULL unless it was imported with one */
+    uint64_t reserved[2];
 };
 
 /* Selects a part of the history. Each bound is inclusive, and 0 means none. */

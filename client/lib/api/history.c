@@ -45,7 +45,18 @@ static bool convert_version(struct call *call, const Strongroom__V1__Version *ve
                                       .on_behalf_of = version->on_behalf_of,
                                       .purpose = version->purpose,
                                       .end_user_verified = version->end_user_verified};
-    return true;
+    if (version->origin == NULL) {
+        return true;
+    }
+    struct strongroom_origin *origin = call_alloc(call, &call->arena, sizeof(*origin));
+    if (origin != NULL) {
+        *origin = (struct strongroom_origin){.time_ms = version->origin->time_ms,
+                                             .author = version->origin->author,
+                                             .on_behalf_of = version->origin->on_behalf_of,
+                                             .purpose = version->origin->purpose};
+    }
+    ret->origin = origin;
+    return origin != NULL;
 }
 
 static void on_history(struct call *call)

@@ -7,6 +7,7 @@
 
 #include <string.h>
 
+#include "client/lib/reserved.h"
 #include "client/lib/routing.h"
 #include "proto/message.h"
 
@@ -214,18 +215,34 @@ enum strongroom_code strongroom_get(struct strongroom *client, struct strongroom
     return call_run(client, call, ret);
 }
 
+enum strongroom_code strongroom_put_with_origin(struct strongroom *client,
+                                                struct strongroom_bytes key,
+                                                struct strongroom_bytes value,
+                                                const struct strongroom_origin *origin,
+                                                const struct strongroom_options *options,
+                                                const struct strongroom_result **ret)
+{
+    struct call *call = call_begin(client, &options);
+    struct operation put;
+    if (call != NULL && USES_RESERVED(origin)) {
+        call_fail(call, STRONGROOM_INVALID, RESERVED_ERROR);
+    } else if (call != NULL) {
+        operation_put(&put, binary_of(key), binary_of(value), options);
+        if (operation_set_origin(&put, &call->scratch, origin)) {
+            kv_send(call, &put.op, CALL_WRITE, kv_finish);
+        } else {
+            call_fail_no_memory(call);
+        }
+    }
+    return call_run(client, call, ret);
+}
+
 enum strongroom_code strongroom_put(struct strongroom *client, struct strongroom_bytes key,
                                     struct strongroom_bytes value,
                                     const struct strongroom_options *options,
                                     const struct strongroom_result **ret)
 {
-    struct call *call = call_begin(client, &options);
-    struct operation put;
-    if (call != NULL) {
-        kv_send(call, operation_put(&put, binary_of(key), binary_of(value), options), CALL_WRITE,
-                kv_finish);
-    }
-    return call_run(client, call, ret);
+    return strongroom_put_with_origin(client, key, value, NULL, options, ret);
 }
 
 enum strongroom_code strongroom_delete(struct strongroom *client, struct strongroom_bytes key,

@@ -96,6 +96,34 @@ Etcdserverpb__RequestOp *operation_put(struct operation *operation, ProtobufCBin
     return &operation->op;
 }
 
+/* Leaves *@ret unchanged if @text is NULL. False: no memory. */
+static bool text_copy(struct sr_arena *arena, const char *text, char **ret)
+{
+    if (text != NULL) {
+        char *copy = sr_arena_alloc(arena, strlen(text) + 1);
+        *ret = copy == NULL ? NULL : memcpy(copy, text, strlen(text) + 1);
+    }
+    return *ret != NULL;
+}
+
+bool operation_set_origin(struct operation *operation, struct sr_arena *arena,
+                          const struct strongroom_origin *origin)
+{
+    if (origin == NULL) {
+        return true;
+    }
+    Etcdserverpb__Origin *copy = sr_arena_alloc(arena, sizeof(*copy));
+    if (copy == NULL) {
+        return false;
+    }
+    etcdserverpb__origin__init(copy);
+    copy->time_ms = origin->time_ms;
+    operation->put.origin = copy;
+    return text_copy(arena, origin->author, &copy->author) &&
+           text_copy(arena, origin->on_behalf_of, &copy->on_behalf_of) &&
+           text_copy(arena, origin->purpose, &copy->purpose);
+}
+
 Etcdserverpb__RequestOp *operation_put_blob(struct operation *operation, ProtobufCBinaryData key,
                                             uint8_t *upload,
                                             const struct strongroom_options *options)

@@ -60,6 +60,9 @@ Etcdserverpb__RequestOp *operation_get(struct operation *operation, struct key_r
 Etcdserverpb__RequestOp *operation_put(struct operation *operation, ProtobufCBinaryData key,
                                        ProtobufCBinaryData value,
                                        const struct strongroom_options *options);
+/* Adds a copy of @origin, which may be NULL, to the put in @operation. False: no memory. */
+bool operation_set_origin(struct operation *operation, struct sr_arena *arena,
+                          const struct strongroom_origin *origin);
 /* Publishes @upload, which has UPLOAD_BYTES. If that is NULL, the caller sets blob.copy. */
 Etcdserverpb__RequestOp *operation_put_blob(struct operation *operation, ProtobufCBinaryData key,
                                             uint8_t *upload,

@@ -133,16 +133,26 @@ void strongroom_txn_get(struct strongroom_txn *txn, struct strongroom_bytes key,
     }
 }
 
-void strongroom_txn_put(struct strongroom_txn *txn, struct strongroom_bytes key,
-                        struct strongroom_bytes value, const struct strongroom_options *options)
+void strongroom_txn_put_with_origin(struct strongroom_txn *txn, struct strongroom_bytes key,
+                                    struct strongroom_bytes value,
+                                    const struct strongroom_origin *origin,
+                                    const struct strongroom_options *options)
 {
     struct key_range range;
     struct operation *put = alloc_element(txn, sizeof(*put), key, NULL, &range);
-    if (put != NULL) {
+    if (put != NULL && check_txn(txn, USES_RESERVED(origin) ? RESERVED_ERROR : NULL)) {
         ProtobufCBinaryData copy;
         txn->out_of_memory = !binary_copy(&txn->arena, value, &copy);
-        add_op(txn, operation_put(put, range.key, copy, options), options);
+        operation_put(put, range.key, copy, options);
+        txn->out_of_memory |= !operation_set_origin(put, &txn->arena, origin);
+        add_op(txn, &put->op, options);
     }
+}
+
+void strongroom_txn_put(struct strongroom_txn *txn, struct strongroom_bytes key,
+                        struct strongroom_bytes value, const struct strongroom_options *options)
+{
+    strongroom_txn_put_with_origin(txn, key, value, NULL, options);
 }
 
 void strongroom_txn_delete(struct strongroom_txn *txn, struct strongroom_bytes key,

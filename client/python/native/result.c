@@ -86,13 +86,22 @@ static PyObject *event_of(const void *item)
                                                  PyBool_FromLong(event->is_delete), previous));
 }
 
+static PyObject *origin_of(const struct strongroom_origin *origin)
+{
+    return origin == NULL
+               ? Py_NewRef(Py_None)
+               : Py_BuildValue("KNNN", (unsigned long long)origin->time_ms, text_of(origin->author),
+                               text_of(origin->on_behalf_of), text_of(origin->purpose));
+}
+
 static PyObject *change_of(const void *item)
 {
     const struct strongroom_change *change = item;
-    return Py_BuildValue("NNKKNNNN", record_of(&change->record), PyBool_FromLong(change->is_delete),
-                         (unsigned long long)change->time_ms, (unsigned long long)change->size,
-                         text_of(change->author), text_of(change->on_behalf_of),
-                         text_of(change->purpose), PyBool_FromLong(change->end_user_verified));
+    return Py_BuildValue("NNKKNNNNN", record_of(&change->record),
+                         PyBool_FromLong(change->is_delete), (unsigned long long)change->time_ms,
+                         (unsigned long long)change->size, text_of(change->author),
+                         text_of(change->on_behalf_of), text_of(change->purpose),
+                         PyBool_FromLong(change->end_user_verified), origin_of(change->origin));
 }
 
 static PyObject *feed_change_of(const void *item)

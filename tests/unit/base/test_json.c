@@ -61,10 +61,37 @@ static void objects_accept_any_value(void **state)
     sr_buf_close(&out);
 }
 
+static void expect_same_as_tree(struct sr_bytes value)
+{
+    SR_AUTO(sr_buf_close) struct sr_buf expected = {0};
+    SR_AUTO(sr_buf_close) struct sr_buf out = {0};
+    struct sr_json json = {.out = &out};
+    sr_json_dump(sr_json_set_bytes(sr_json_set_bytes(json_object(), "a", value), "b", value),
+                 &expected);
+    sr_json_begin(&json, NULL, '{');
+    sr_json_text_or_base64(&json, "a", value);
+    sr_json_text_or_base64(&json, "b", value);
+    sr_json_end(&json, '}');
+    assert_true(sr_bytes_equal(sr_buf_bytes(&out), sr_buf_bytes(&expected)));
+}
+
+static void bytes_are_streamed_as_jansson_prints_them(void **state)
+{
+    (void)state;
+    /* The first two bytes decide whether a sequence is UTF-8, if it has enough further ones. */
+    for (unsigned pair = 0; pair <= UINT16_MAX; pair++) {
+        const uint8_t bytes[] = {(uint8_t)(pair >> 8), (uint8_t)pair, 0x80, 0xbf};
+        for (size_t size = pair % 256 == 0 ? 0 : 2; size <= (pair < 0xe000 ? 2u : 4u); size++) {
+            expect_same_as_tree((struct sr_bytes){bytes, size});
+        }
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {cmocka_unit_test(values_are_separated),
                                        cmocka_unit_test(objects_accept_any_value),
+                                       cmocka_unit_test(bytes_are_streamed_as_jansson_prints_them),
                                        cmocka_unit_test(strings_are_escaped_and_valid_utf8)};
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
