@@ -4,6 +4,7 @@
 STRONGROOM_LIBRARY_BUILD selects another build, such as a sanitized one, for the library and the extension.
 """
 
+import json
 import os
 import pathlib
 import re
@@ -88,6 +89,40 @@ def test_the_readme():
         env={"PYTHONPATH": python.package()},
     ).stdout
     assert output.splitlines() == blocks_of(python.SOURCE / "README.md", "text")[0].splitlines()
+
+
+FASTAPI = """
+import asyncio, json, fastapi, strongroom
+app, client = fastapi.FastAPI(), strongroom.Client(timeout=60)
+client.put("text", "v")
+client.put("binary", b"\\xff")
+
+@app.get("/undeclared")
+def undeclared():
+    return {"changes": list(client.history("text"))}
+
+@app.get("/declared")
+def declared() -> list[strongroom.Record]:
+    return [client.get("text")]
+
+@app.get("/converted")
+def converted():
+    return strongroom.to_jsonable(client.get("binary"))
+
+async def send(message):
+    if "body" in message:
+        print(message["body"].decode())
+
+for path in "/undeclared", "/declared", "/converted", "/openapi.json":
+    asyncio.run(app({"type": "http", "method": "GET", "path": path, "query_string": b"", "headers": []}, None, send))
+"""
+
+
+def test_a_fastapi_route_returns_results():
+    output = run(STRONGROOM, "dev", "--", sys.executable, "-c", FASTAPI, env={"PYTHONPATH": python.package()}).stdout
+    undeclared, (text,), binary, description = map(json.loads, output.splitlines())
+    assert undeclared["changes"][0]["record"] == text and (text["key"], text["value"]) == ("text", "v")
+    assert binary["value_base64"] == "/w==" and "/declared" in description["paths"]
 
 
 def test_a_source_distribution_builds_without_the_libraries_of_the_server(tmp_path):

@@ -5,13 +5,14 @@ import asyncio
 import contextlib
 import datetime
 import io
+import json
 import os
 import subprocess
 import time
 
 import pytest
 
-from strongroom import AsyncClient, Client, ErasureState, errors, interrupted_writes, on_behalf_of, txn
+from strongroom import AsyncClient, Client, ErasureState, errors, interrupted_writes, on_behalf_of, to_jsonable, txn
 
 
 @pytest.fixture
@@ -31,6 +32,18 @@ def test_an_update_starts_again_after_a_conflict(strongroom_client):
     with pytest.raises(errors.Invalid) as invalid:
         record._replace(value=b"secret").json()
     assert invalid.value.__context__ is None
+
+
+def test_results_are_converted_to_json_with_their_origins(strongroom_client):
+    origin = {"time": "2019-03-01T10:00:00+00:00", "author": "ames", "on_behalf_of": "", "purpose": ""}
+    line = json.dumps({"key": "imported", "value_base64": "/w==", "origin": origin})
+    subprocess.run(
+        [os.environ["STRONGROOM_COMMAND"], "import", "-", "--keep-origin"], input=line.encode(), check=True, timeout=60
+    )
+    strongroom_client.put("imported", "ü")
+    later, first = json.loads(json.dumps(to_jsonable(list(strongroom_client.history("imported")))))
+    assert (first["record"]["value_base64"], first["origin"]) == ("/w==", origin)
+    assert (later["record"]["key"], later["record"]["value"], later["origin"]) == ("imported", "ü", None)
 
 
 def test_on_call_encloses_each_call(strongroom_dev):

@@ -5,6 +5,7 @@ from . import errors, txn
 from ._async import AsyncClient, AsyncListing, AsyncWatch
 from ._blob import AsyncBlobReader, AsyncBlobWriter, BlobReader, BlobWriter
 from ._driver import interrupted_writes, on_behalf_of
+from ._json import to_jsonable
 from ._sync import Client, Listing, Watch
 from ._types import (
     BlobInfo,
@@ -17,6 +18,7 @@ from ._types import (
     FeedType,
     Fence,
     InterruptedWrite,
+    Origin,
     Record,
     Response,
     Retention,
@@ -45,6 +47,7 @@ __all__ = [
     "Fence",
     "InterruptedWrite",
     "Listing",
+    "Origin",
     "Record",
     "Response",
     "Retention",
@@ -53,5 +56,6 @@ __all__ = [
     "errors",
     "interrupted_writes",
     "on_behalf_of",
+    "to_jsonable",
     "txn",
 ]

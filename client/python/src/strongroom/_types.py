@@ -9,6 +9,7 @@ import json
 from typing import Any, NamedTuple, TypeAlias
 
 from . import errors
+from ._json import serializable
 
 Data: TypeAlias = str | bytes  #: a str is encoded as UTF-8
 
@@ -26,6 +27,7 @@ def ms_of(time: datetime.datetime) -> int:
     return max((time - _EPOCH) // _MILLISECOND, 0)
 
 
+@serializable
 class Record(NamedTuple):
     key: bytes
     value: bytes
@@ -46,14 +48,26 @@ class Record(NamedTuple):
         raise errors.Invalid("the value is not JSON")
 
 
+@serializable
 class Event(NamedTuple):
     record: Record  #: of a deletion: only key and mod_revision
     deleted: bool
     previous: Record | None  #: only with previous=True
 
 
+@serializable
+class Origin(NamedTuple):
+    """When and by whom a version was written in the system from which it was imported. The texts may be empty."""
+
+    time: datetime.datetime  #: retention counts from it
+    author: str
+    on_behalf_of: str
+    purpose: str
+
+
+@serializable
 class Change(NamedTuple):
-    """One version in the history of a key. The last four fields describe the call that wrote it, and may be empty."""
+    """One version in the history of a key. Its three texts describe the call that wrote it, and may be empty."""
 
     record: Record
     deleted: bool
@@ -63,6 +77,7 @@ class Change(NamedTuple):
     on_behalf_of: str
     purpose: str
     end_user_verified: bool = False  #: a token proved on_behalf_of; otherwise the call only claimed it
+    origin: Origin | None = None  #: what an import has stated, which the cluster has not verified
 
 
 def change_of(
@@ -74,8 +89,10 @@ def change_of(
     on_behalf_of: str,
     purpose: str,
     end_user_verified: bool,
+    origin: tuple[int, str, str, str] | None,
 ) -> Change:
-    return Change(record, deleted, time_of(time_ms), size, author, on_behalf_of, purpose, end_user_verified)
+    stated = None if origin is None else Origin(time_of(origin[0]), *origin[1:])
+    return Change(record, deleted, time_of(time_ms), size, author, on_behalf_of, purpose, end_user_verified, stated)
 
 
 class FeedType(enum.IntEnum):
@@ -89,6 +106,7 @@ class FeedType(enum.IntEnum):
     PURGE = 6  #: delete the record's versions before before_revision
 
 
+@serializable
 class FeedChange(NamedTuple):
     """One change in the change feed. A field that does not apply to its type is empty, 0, or None."""
 
@@ -121,6 +139,7 @@ def feed_change_of(
     )
 
 
+@serializable
 class FeedPage(NamedTuple):
     changes: list[FeedChange]  #: any page can have none
     position: bytes  #: store it atomically with the effect of the changes, also if there are none
@@ -129,6 +148,7 @@ class FeedPage(NamedTuple):
     retained: bool  #: one retention or hold covers the keys. If not, a compaction can invalidate the position
 
 
+@serializable
 class Response(NamedTuple):
     """The result of one operation of a transaction."""
 
@@ -137,6 +157,7 @@ class Response(NamedTuple):
     more: bool
 
 
+@serializable
 @dataclasses.dataclass(frozen=True, slots=True)
 class TxnResult:
     """It is true if all conditions held."""
@@ -149,6 +170,7 @@ class TxnResult:
         return self.succeeded
 
 
+@serializable
 class InterruptedWrite(NamedTuple):
     """A canceled write that may have taken effect."""
 
@@ -156,6 +178,7 @@ class InterruptedWrite(NamedTuple):
     request_id: bytes | None  #: for repeat; None with etcd
 
 
+@serializable
 class Fence(NamedTuple):
     """An acquired lock. A write with fence=... raises Expired unless the lock is still held."""
 
@@ -164,6 +187,7 @@ class Fence(NamedTuple):
     key: bytes
 
 
+@serializable
 class BlobInfo(NamedTuple):
     size: int
     mod_revision: int
@@ -171,6 +195,7 @@ class BlobInfo(NamedTuple):
     media_type: str  #: empty if the upload had none
 
 
+@serializable
 class Retention(NamedTuple):
     until: datetime.date | None  #: the last day of the subject's retention, in UTC; None: its period applies
     pending_id: int  #: of the action that would shorten the retention; 0: there is none
@@ -183,6 +208,7 @@ class ErasureState(enum.IntEnum):
     COMPLETE = 3
 
 
+@serializable
 class Erasure(NamedTuple):
     state: ErasureState
     time: datetime.datetime | None  #: when the subject was hidden or deleted
