@@ -68,6 +68,7 @@ enum sr_wire_type {
     X(ITEM_DELETION, strongroom__v1__export_item, deletion, 2, LEN)                                \
     X(ITEM_HIDDEN, strongroom__v1__export_item, hidden, 3, LEN)                                    \
     X(ITEM_ERASED, strongroom__v1__export_item, erased, 4, LEN)                                    \
+    X(ITEM_ORIGIN, strongroom__v1__export_item, origin, 5, LEN)                                    \
     X(OMITTED_SUBJECT, strongroom__v1__omitted_subject, subject, 1, LEN)                           \
     X(OMITTED_EPOCH, strongroom__v1__omitted_subject, epoch, 2, VARINT)                            \
     X(VERSION_KV, strongroom__v1__version, kv, 1, LEN)                                             \

@@ -10,6 +10,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "base/json/stream.h"
 #include "cli/kv/records.h"
 #include "cli/util/outfile.h"
 #include "cli/util/progress.h"
@@ -191,10 +192,17 @@ static int get_blob(struct command_context *ctx)
 void blob_export_line(FILE *out, const struct strongroom_record *record, int64_t offset,
                       struct strongroom_bytes data)
 {
-    json_t *line = text_to_json(json_pack("{ss}", "type", "blob_data"), "key", record->key);
-    json_object_set_new(line, "mod_revision", json_integer(record->mod_revision));
-    json_object_set_new(line, "offset", json_integer(offset));
-    output_object_to(out, text_to_json(line, "data", data));
+    SR_AUTO(sr_buf_close) struct sr_buf text = {0};
+    struct sr_json line = {.out = &text};
+    sr_json_begin(&line, NULL, '{');
+    sr_json_text(&line, "type", "blob_data");
+    sr_json_text_or_base64(&line, "key",
+                           (struct sr_bytes){(const uint8_t *)record->key.data, record->key.size});
+    sr_json_integer(&line, "mod_revision", record->mod_revision);
+    sr_json_integer(&line, "offset", offset);
+    sr_json_text_or_base64(&line, "data", (struct sr_bytes){(const uint8_t *)data.data, data.size});
+    sr_json_end(&line, '}');
+    output_line_to(out, sr_buf_bytes(&text));
 }
 
 bool blob_export_data(struct command_context *ctx, struct strongroom_blob *blob,

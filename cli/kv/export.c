@@ -54,6 +54,7 @@ static int write_to_stream(void *arg, FILE *out)
     int code = export_begin(export);
     export->out = out;
     export->rest = export->is_plain ? NULL : out;
+    export_buffer_output(export);
     if (code == EXIT_DONE && !export->is_plain) {
         export_write_header(export);
     }
@@ -110,6 +111,7 @@ static int export_range(struct command_context *ctx)
                                  : outfile_write(ctx->command, NULL, write_to_stream, &export);
     }
     code = code == EXIT_DONE ? report(&export) : code;
+    sr_buf_wipe(&export.line);
     sr_buf_close(&export.begin);
     sr_buf_close(&export.end);
     sr_buf_close(&export.state.after);

@@ -14,6 +14,7 @@
 
 #include "cli/core/command.h"
 #include "cli/util/progress.h"
+#include "proto/rpc.pb-c.h"
 
 /* The passes through the range, in their order (export_passes.c). */
 enum export_pass { PASS_ERASED, PASS_RECORDS, PASS_RECHECK, PASS_LATER_ERASURES, PASS_DONE };
@@ -55,6 +56,7 @@ struct range_export {
     /* Stores `state`, which must describe exactly what was written. NULL without --file. */
     int (*save_resume_point)(struct range_export *export);
     struct export_state state;
+    struct sr_buf line; /* reused for each record */
     struct progress progress;
     uint64_t reported_ms; /* when --progress last printed a line, on the monotonic clock */
 };
@@ -76,9 +78,13 @@ int export_run(struct range_export *export);
 
 /* ---- export_lines.c. Each function also counts its line. ---- */
 
+/* Enlarges the buffer of `out`. Call it before anything is written to that. */
+void export_buffer_output(struct range_export *export);
 /* Writes the first line of an export in the default format. */
 void export_write_header(struct range_export *export);
-void export_write_record(struct range_export *export, const struct strongroom_record *record);
+/* @origin may be NULL. */
+void export_write_record(struct range_export *export, const struct strongroom_record *record,
+                         const Etcdserverpb__Origin *origin);
 /* Writes the blob that @record describes. False: the last result is a failure, and a part of the
  * blob may have been written. */
 bool export_write_blob(struct range_export *export, const struct strongroom_record *record);

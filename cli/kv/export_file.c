@@ -7,9 +7,9 @@
  *    FILE.resume        the resume point: the options, the state, and the sizes of both files
  *
  * The output alone would not show where to continue, because a plain value has no key, and the last
- * line may be torn. So the files are synced after each page, and the resume point is then replaced
- * atomically. A resumed export truncates the files to the resume point's sizes, and so neither
- * loses nor repeats a line, wherever it was interrupted.
+ * line may be torn. So the files are synced about once a second, and the resume point is then
+ * replaced atomically. A resumed export truncates the files to the resume point's sizes, and so
+ * neither loses nor repeats a line, wherever it was interrupted.
  *
  * The resume point is created first and removed last. FILE appears only when all else is complete.
  */
@@ -241,6 +241,7 @@ static int write_files(struct range_export *export, struct sizes sizes)
     if (code != EXIT_DONE) {
         return code;
     }
+    export_buffer_output(export);
     if (export->is_plain) {
         code =
             open_partial(export, WITH_SUFFIX(export, ".rest.partial"), sizes.rest, &export->rest);

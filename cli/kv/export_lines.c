@@ -6,11 +6,20 @@
  * an omitted subject. Those lines go to a second file, in the default format. Without that file,
  * each is a warning instead, which never includes a value, because standard error is often logged.
  */
+#include <inttypes.h>
 #include <string.h>
 
+#include "base/json/record.h"
+#include "base/json/stream.h"
 #include "cli/kv/blob.h"
 #include "cli/kv/export.h"
 #include "cli/kv/records.h"
+#include "proto/origin_json.h"
+
+static struct sr_bytes bytes_of(struct strongroom_bytes bytes)
+{
+    return (struct sr_bytes){(const uint8_t *)bytes.data, bytes.size};
+}
 
 static json_t *line_of(const char *type, const char *name, struct strongroom_bytes bytes)
 {
@@ -53,9 +62,14 @@ static bool is_json(struct strongroom_bytes value)
     if (value.size == 0 || memchr(value.data, 0, value.size) != NULL) {
         return false;
     }
+    /* The scanner is many times faster, but accepts only objects of a limited size. */
+    SR_AUTO(sr_json_record_close) struct sr_json_record record = {0};
+    if (value.data[0] == '{' && sr_json_record_parse(bytes_of(value), &record) &&
+        record.root != NULL && !record.is_rounded) {
+        return true;
+    }
     struct sr_json_tree tree;
-    bool is_parsed = sr_json_parse((struct sr_bytes){(const uint8_t *)value.data, value.size},
-                                   &tree, &(struct sr_err){0}) == SR_OK;
+    bool is_parsed = sr_json_parse(bytes_of(value), &tree, &(struct sr_err){0}) == SR_OK;
     json_decref(tree.root);
     return is_parsed && tree.size == value.size;
 }
@@ -102,10 +116,45 @@ void export_write_header(struct range_export *export)
         sr_json_set_number(line, numbers[i], 0);
     }
     sr_json_set_bool(line, "retracts", false);
+    json_object_set_new(line, "origin",
+                        json_pack("{ss ss ss ss}", "time", "(none)", "author", "(none)",
+                                  "on_behalf_of", "(none)", "purpose", "(none)"));
     output_object_to(export->out, line);
 }
 
-void export_write_record(struct range_export *export, const struct strongroom_record *record)
+/* Writes the fields of records_json, without the cost of a tree. */
+static void write_record_line(struct range_export *export, const struct strongroom_record *record,
+                              const Etcdserverpb__Origin *origin)
+{
+    struct sr_json line = {.out = &export->line};
+    sr_buf_clear(line.out);
+    sr_json_begin(&line, NULL, '{');
+    sr_json_text_or_base64(&line, "key", bytes_of(record->key));
+    sr_json_text_or_base64(&line, "value", bytes_of(record->value));
+    sr_json_integer(&line, "create_revision", record->create_revision);
+    sr_json_integer(&line, "mod_revision", record->mod_revision);
+    sr_json_integer(&line, "version", record->version);
+    if (record->lease != 0) {
+        char lease[24];
+        snprintf(lease, sizeof(lease), "%" PRIx64, (uint64_t)record->lease);
+        sr_json_text(&line, "lease", lease);
+    }
+    sr_json_origin(&line, origin);
+    sr_json_end(&line, '}');
+    output_line_to(export->rest, sr_buf_bytes(line.out));
+}
+
+void export_buffer_output(struct range_export *export)
+{
+    /* The default of 4 KiB would take a system call for every few records. */
+    static char buffer[256 * 1024];
+    if (export->out != stdout || !output_is_terminal()) {
+        (void)setvbuf(export->out, buffer, _IOFBF, sizeof(buffer));
+    }
+}
+
+void export_write_record(struct range_export *export, const struct strongroom_record *record,
+                         const Etcdserverpb__Origin *origin)
 {
     export->state.records++;
     if (export->is_plain && is_json(record->value)) {
@@ -113,7 +162,11 @@ void export_write_record(struct range_export *export, const struct strongroom_re
         return;
     }
     export->state.not_plain += export->is_plain;
-    write_or_warn(export, records_json(record, true), record->key, "is left out: it is not JSON");
+    if (export->rest != NULL) {
+        write_record_line(export, record, origin);
+    } else {
+        warn_about(record->key, "is left out: it is not JSON");
+    }
 }
 
 bool export_write_blob(struct range_export *export, const struct strongroom_record *record)

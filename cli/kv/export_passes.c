@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
  * Reads an export in pages of History/Export, all at one revision. A page is a separate call, so
- * the library repeats it on another node if one fails, and only one page is in memory.
+ * the library repeats it on another node if one fails, and only two pages are in memory: the node
+ * reads the next one while the command writes the current one.
  *
  * A receiver that applies the lines in order must end up without any hidden or erased subject. That
  * takes up to four passes through the range:
@@ -16,6 +17,7 @@
  *
  * Only the second reads values.
  */
+#include <fcntl.h>
 #include <inttypes.h>
 #include <string.h>
 #include <unistd.h>
@@ -35,6 +37,9 @@
  * Beyond it they are named twice, which is harmless. */
 #define NAMED_BYTES_MAX  ((json_int_t)1024 * 1024)
 #define REPORT_PERIOD_MS 1000
+/* A resume point takes three syncs, which is longer than a page takes. */
+#define RESUME_PERIOD_MS 1000
+#define AHEAD_CALL_ID    1
 
 #define VALUES           STRONGROOM__V1__EXPORT_REQUEST__CONTENT__VALUES
 #define KEYS             STRONGROOM__V1__EXPORT_REQUEST__CONTENT__KEYS
@@ -50,6 +55,12 @@
 struct page {
     struct sr_arena arena;
     const Strongroom__V1__ExportResponse *response;
+};
+
+/* The next page of a pass, which is requested before the current one is written. */
+struct page_ahead {
+    bool is_in_flight;
+    struct page page; /* without a response: there is none, or the call has failed */
 };
 
 static void page_close(struct page *page)
@@ -116,28 +127,42 @@ static int fail(const struct range_export *export)
     return command_fail(ctx);
 }
 
-/* Makes the call. False: the last result is its failure. */
-static bool call(struct range_export *export, Strongroom__V1__ExportRequest request)
+/* Makes the call, or with options.done, starts it. False: the last result is its failure. */
+static bool call_with(struct range_export *export, Strongroom__V1__ExportRequest request,
+                      struct strongroom_options options)
 {
     struct command_context *ctx = export->ctx;
-    const struct strongroom_options options = {.flags = STRONGROOM_REPEATABLE |
-                                                        (ctx->options.flags & STRONGROOM_STALE)};
+    options.flags = STRONGROOM_REPEATABLE | (ctx->options.flags & STRONGROOM_STALE);
     SR_AUTO(sr_buf_close) struct sr_buf packed = {0};
     sr_message_append(&packed, &request.base);
     return strongroom_call(ctx->client, sr_method(SR_METHOD_HISTORY_EXPORT)->path, text_of(&packed),
                            &options, command_result(ctx)) == STRONGROOM_OK;
 }
 
-/* Unpacks the last result into the zeroed @page. */
+static bool call(struct range_export *export, Strongroom__V1__ExportRequest request)
+{
+    return call_with(export, request, (struct strongroom_options){0});
+}
+
+/* Unpacks @result into the zeroed @page, which has no response if that fails. */
+static void unpack_result(const struct strongroom_result *result, struct page *page,
+                          struct sr_err *err)
+{
+    sr_arena_init(&page->arena, PAGE_MEMORY_MAX);
+    page->response = (const Strongroom__V1__ExportResponse *)sr_message_unpack(
+        &strongroom__v1__export_response__descriptor, &page->arena,
+        (const uint8_t *)result->packed.data, result->packed.size, err);
+}
+
+/* Checks @page. Unless it was read ahead, it is zeroed, and gets the last result. */
 static int unpack(struct range_export *export, struct page *page)
 {
     struct command_context *ctx = export->ctx;
     const struct export_state *state = &export->state;
     struct sr_err err = {0};
-    sr_arena_init(&page->arena, PAGE_MEMORY_MAX);
-    page->response = (const Strongroom__V1__ExportResponse *)sr_message_unpack(
-        &strongroom__v1__export_response__descriptor, &page->arena,
-        (const uint8_t *)ctx->result->packed.data, ctx->result->packed.size, &err);
+    if (page->response == NULL) {
+        unpack_result(ctx->result, page, &err);
+    }
     if (page->response == NULL || page->response->header == NULL) {
         (void)output_failure(
             ctx->command, EXIT_FAILED, "check that the command and the nodes have the same version",
@@ -163,6 +188,46 @@ static int read_page(struct range_export *export, Strongroom__V1__ExportRequest 
         return code != EXIT_DONE ? code : EXIT_FAILED;
     }
     return unpack(export, page);
+}
+
+/* A failure is ignored, and the page is then requested again. The call may only have timed out
+ * while the command waited for a slow receiver. */
+static void on_page_ahead(void *arg, const struct strongroom_result *result)
+{
+    struct page_ahead *ahead = arg;
+    ahead->is_in_flight = false;
+    if (result->code == STRONGROOM_OK) {
+        unpack_result(result, &ahead->page, NULL);
+    }
+}
+
+/* Starts the call for the page that follows @page, which @request has returned. It never starts
+ * the next pass, which must find the erasures up to the moment when this one is written. */
+static void read_ahead(struct range_export *export, Strongroom__V1__ExportRequest request,
+                       const struct page *page, struct page_ahead *ahead)
+{
+    const struct strongroom_options options = {
+        .done = on_page_ahead, .arg = ahead, .cancel_id = AHEAD_CALL_ID};
+    request.after = page->response->next_after;
+    if (request.after.len > 0 && call_with(export, request, options)) {
+        ahead->is_in_flight = true;
+        strongroom_dispatch(export->ctx->client);
+    }
+}
+
+/* Waits for the call of @ahead, if there is one. Moves its page, if it has one, to the zeroed @ret.
+ */
+static void take_page_ahead(struct range_export *export, struct page_ahead *ahead, struct page *ret)
+{
+    while (ahead->is_in_flight) {
+        command_poll(export->ctx, -1, -1);
+    }
+    if (ahead->page.response != NULL) {
+        *ret = ahead->page;
+    } else {
+        page_close(&ahead->page);
+    }
+    ahead->page = (struct page){0};
 }
 
 /* ---- Items ---- */
@@ -239,11 +304,12 @@ static int save_resume_point(struct range_export *export)
     return export->save_resume_point != NULL ? export->save_resume_point(export) : EXIT_DONE;
 }
 
-static int handle_record(struct range_export *export, const struct strongroom_record *record)
+static int handle_record(struct range_export *export, const struct strongroom_record *record,
+                         const Etcdserverpb__Origin *origin)
 {
     set_buf(&export->state.last_key, record->key);
     if (!strongroom_value_is_blob(record->value)) {
-        export_write_record(export, record);
+        export_write_record(export, record, origin);
         return EXIT_DONE;
     }
     off_t start = export->save_resume_point != NULL ? ftello(export->rest) : 0;
@@ -285,7 +351,7 @@ static int handle_page(struct range_export *export, const Strongroom__V1__Export
         } else if (failure != NULL) {
             export_write_unreadable(export, &record, failure);
         } else {
-            code = handle_record(export, &record);
+            code = handle_record(export, &record, item->origin);
         }
         if (code != EXIT_DONE) {
             return code;
@@ -305,7 +371,7 @@ static int handle_page(struct range_export *export, const Strongroom__V1__Export
  *
  * One unreadable value fails its entire page. The limit then becomes 1 until that record is
  * reached, and a page without values supplies its key. */
-static int export_page(struct range_export *export, int64_t *limit)
+static int export_page(struct range_export *export, int64_t *limit, struct page_ahead *ahead)
 {
     struct command_context *ctx = export->ctx;
     SR_AUTO(page_close) struct page page = {0};
@@ -315,8 +381,14 @@ static int export_page(struct range_export *export, int64_t *limit)
                                                                       [PASS_RECHECK] = SUBJECTS,
                                                                       [PASS_LATER_ERASURES] =
                                                                           LATER_ERASURES};
-    if (call(export, next_request(export, contents[export->state.pass], *limit))) {
+    const Strongroom__V1__ExportRequest request =
+        next_request(export, contents[export->state.pass], *limit);
+    take_page_ahead(export, ahead, &page);
+    if (page.response != NULL || call(export, request)) {
         int code = unpack(export, &page);
+        if (code == EXIT_DONE && *limit == 0) {
+            read_ahead(export, request, &page, ahead);
+        }
         return code == EXIT_DONE ? handle_page(export, page.response, NULL) : code;
     }
     if (!has_values || !records_is_unreadable(ctx->result)) {
@@ -378,20 +450,42 @@ static bool has_write_error(const struct range_export *export)
     return ferror(export->out) || (export->rest != NULL && ferror(export->rest));
 }
 
+/* Passes on what a page of @pass has written, and saves the resume point if that is due. */
+static int finish_page(struct range_export *export, json_int_t pass, uint64_t *due_ms)
+{
+    (void)fflush(export->out);
+    /* The last two passes have no resume points, so that a resumed export repeats them. It would
+     * otherwise miss the erasures during the interruption. */
+    if (export->save_resume_point == NULL || pass >= PASS_RECHECK) {
+        return EXIT_DONE;
+    }
+    if (export->state.pass == pass && sr_clock_monotonic_ms() < *due_ms) {
+        /* The disk writes meanwhile, so that the next sync has little to wait for. */
+        (void)sync_file_range(fileno(export->out), 0, 0, SYNC_FILE_RANGE_WRITE);
+        return EXIT_DONE;
+    }
+    *due_ms = sr_clock_monotonic_ms() + RESUME_PERIOD_MS;
+    return save_resume_point(export);
+}
+
 int export_run(struct range_export *export)
 {
     struct export_state *state = &export->state;
+    struct page_ahead ahead = {0};
     int64_t limit = 0;
+    uint64_t due_ms = 0;
     int code = EXIT_DONE;
     count_records(export);
     while (code == EXIT_DONE && state->pass != PASS_DONE && !has_write_error(export)) {
-        bool is_recheck = state->pass >= PASS_RECHECK;
+        json_int_t pass = state->pass;
         show_progress(export);
-        code = export_page(export, &limit);
-        /* The last two passes have no resume points, so that a resumed export repeats them. It
-         * would otherwise miss the erasures during the interruption. */
-        code = code == EXIT_DONE && !is_recheck ? save_resume_point(export) : code;
+        code = export_page(export, &limit, &ahead);
+        code = code == EXIT_DONE ? finish_page(export, pass, &due_ms) : code;
     }
+    /* After a failure, a call can still point to `ahead`. */
+    SR_AUTO(page_close) struct page unused = {0};
+    (void)strongroom_cancel(export->ctx->client, AHEAD_CALL_ID);
+    take_page_ahead(export, &ahead, &unused);
     progress_clear();
     if (code == EXIT_DONE && state->pass == PASS_DONE && export->rest != NULL) {
         output_object_to(export->rest, export_summary(export));

@@ -155,6 +155,19 @@ void output_object_to(FILE *out, json_t *object)
     json_decref(object);
 }
 
+void output_line_to(FILE *out, struct sr_bytes object)
+{
+    if (out == stderr || (out == stdout && output_is_terminal())) {
+        /* A terminal needs more escapes, and is slower than any parser. */
+        json_t *parsed = json_loadb((const char *)object.data, object.size, 0, NULL);
+        sr_check(parsed != NULL);
+        output_object_to(out, parsed);
+        return;
+    }
+    (void)fwrite(object.data, 1, object.size, out);
+    (void)fputc('\n', out);
+}
+
 void output_object(json_t *object)
 {
     output_object_to(stdout, object);

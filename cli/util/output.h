@@ -64,6 +64,8 @@ void output_table_close_to(FILE *out, struct output_table *table);
 /* Print @object as one line, and free it. */
 void output_object(json_t *object);
 void output_object_to(FILE *out, json_t *object);
+/* The same for an @object that is already compact JSON (base/json/stream.h). */
+void output_line_to(FILE *out, struct sr_bytes object);
 /* Prints a result: @object for JSON output, unless it is NULL, or else the text. Frees @object. */
 void output_result(json_t *object, const char *format, ...) __attribute__((format(printf, 2, 3)));
 

@@ -33,6 +33,7 @@
 #include "storage/mvcc/history/retention.h"
 #include "storage/mvcc/store_internal.h"
 #include "storage/state/history/selection.h"
+#include "storage/state/history/versions.h"
 #include "storage/state/range/range.h"
 #include "storage/state/range/response.h"
 
@@ -102,6 +103,12 @@ static int pack_change(struct page *page, struct sr_bytes key, const struct sr_v
         body->size = size;
         name_erased(page, key);
         return SR_OK;
+    }
+    if (with_value && version->origin_ms != 0) {
+        SR_AUTO(sr_buf_wipe) struct sr_buf author = {0};
+        SR_TRY(sr_view_author(page->view, key, version, &author, err));
+        sr_versions_append_origin(body, SR_TAG_ITEM_ORIGIN, version->origin_ms,
+                                  sr_buf_bytes(&author));
     }
     sr_response_end(body, item);
     page->left--;

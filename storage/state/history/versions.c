@@ -97,6 +97,18 @@ static void append_text(struct sr_buf *body, enum sr_response_tag tag, struct sr
     }
 }
 
+void sr_versions_append_origin(struct sr_buf *body, enum sr_response_tag tag, uint64_t origin_ms,
+                               struct sr_bytes author)
+{
+    struct sr_version_author fields = sr_version_author_unpack(author);
+    size_t origin = sr_response_begin(body, tag);
+    sr_response_number(body, SR_TAG_ORIGIN_TIME_MS, (int64_t)origin_ms);
+    append_text(body, SR_TAG_ORIGIN_AUTHOR, fields.origin_name);
+    append_text(body, SR_TAG_ORIGIN_ON_BEHALF_OF, fields.origin_on_behalf_of);
+    append_text(body, SR_TAG_ORIGIN_PURPOSE, fields.origin_purpose);
+    sr_response_end(body, origin);
+}
+
 static void append_author(struct sr_buf *body, struct sr_bytes author, uint64_t origin_ms)
 {
     struct sr_version_author fields = sr_version_author_unpack(author);
@@ -105,12 +117,7 @@ static void append_author(struct sr_buf *body, struct sr_bytes author, uint64_t 
     append_text(body, SR_TAG_VERSION_PURPOSE, fields.purpose);
     sr_response_number(body, SR_TAG_VERSION_END_USER_VERIFIED, fields.is_end_user_verified);
     if (origin_ms != 0) {
-        size_t origin = sr_response_begin(body, SR_TAG_VERSION_ORIGIN);
-        sr_response_number(body, SR_TAG_ORIGIN_TIME_MS, (int64_t)origin_ms);
-        append_text(body, SR_TAG_ORIGIN_AUTHOR, fields.origin_name);
-        append_text(body, SR_TAG_ORIGIN_ON_BEHALF_OF, fields.origin_on_behalf_of);
-        append_text(body, SR_TAG_ORIGIN_PURPOSE, fields.origin_purpose);
-        sr_response_end(body, origin);
+        sr_versions_append_origin(body, SR_TAG_VERSION_ORIGIN, origin_ms, author);
     }
 }
 

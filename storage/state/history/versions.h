@@ -10,6 +10,7 @@
 #define SR_STORAGE_STATE_HISTORY_VERSIONS_H
 
 #include "proto/history.pb-c.h"
+#include "proto/response_tags.h"
 #include "storage/mvcc/mvcc.h"
 
 /* Reads one page on the thread of @view, and appends the packed HistoryResponse, without its
@@ -40,5 +41,9 @@ int sr_versions_list(const Strongroom__V1__HistoryRequest *request, struct sr_vi
 int sr_versions_append_fields(struct sr_buf *body, struct sr_view *view, struct sr_bytes key,
                               const struct sr_version *version, bool with_value,
                               struct sr_err *err);
+/* Appends the field @tag, which is an Origin message, for an imported version. @author is what
+ * sr_view_author has returned for it. */
+void sr_versions_append_origin(struct sr_buf *body, enum sr_response_tag tag, uint64_t origin_ms,
+                               struct sr_bytes author);
 
 #endif

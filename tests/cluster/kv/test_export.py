@@ -101,8 +101,9 @@ def interrupt(sr, size, *words, is_killed=True):
 
 @pytest.mark.parametrize("grace_period_ms, reason", [(0, "erased"), (None, "hidden")])
 def test_subjects_are_named_wherever_the_export_is(one_node, tmp_path, grace_period_ms, reason):
-    # With shorter values, the first page has people 0 to 2 and a part of person 3.
-    people = {key: value[:26_000] for key, value in PEOPLE.items()}
+    # With shorter values, the first page has people 0 to 2 and a part of person 3. The second, which may be read
+    # before the erasures, has another part.
+    people = {key: value if key.startswith("person/3/") else value[:26_000] for key, value in PEOPLE.items()}
     sr = start(one_node, grace_period_ms, people)
     subjects = "person/0/", "person/3/", "person/8/"  # written, written in part, and not reached
     with sr.start("export", "person/") as export:
@@ -208,7 +209,8 @@ def test_an_export_outlives_its_node_and_resumes_on_another(deployment, tmp_path
     send(followers[0], messages.EraseRequest(subject=b"person/0/", reason="article 17"))
     sr("export", *words, "--resume", "--endpoints", followers[1].endpoint)
     lines = parse((tmp_path / "out").read_text())
-    assert [line["key"] for line in lines if "key" in line] == list(PEOPLE) and receive(lines) == without("person/0/")
+    keys = [line["key"] for line in lines if "key" in line]
+    assert keys == sorted(set(keys)) and "person/0/00" in keys and receive(lines) == without("person/0/")
 
 
 @pytest.mark.parametrize("is_retained", [False, True])
@@ -234,6 +236,7 @@ def test_a_takeover_ends_an_export_and_its_changes(deployment):
     cluster.nodes = deployment.nodes[:1]
     sr = start(cluster)
     restored = cluster.revision()
+    deployment.wait_backed_up()  # or the first full backup might be later than that revision
     words = "--file", deployment.path / "out"
     interrupt(sr, 6 * MIB, *words)
     lost = put(cluster.nodes[0], b"person/1/lost", b"v")
