@@ -7,15 +7,13 @@
 #include <string.h>
 
 #include "base/clock.h"
-#include "base/json/reader.h"
 #include "base/rfc3339.h"
 #include "cli/kv/import_fields.h"
 #include "cli/kv/import_template.h"
 #include "proto/attribution.h"
-#include "proto/message.h"
 
 /* In both functions, @text is empty, or followed by a NUL. */
-static int set_time(struct sr_bytes text, Etcdserverpb__Origin *origin, struct sr_err *err)
+static int set_time(struct sr_bytes text, struct strongroom_origin *origin, struct sr_err *err)
 {
     const char *time = (const char *)text.data;
     if (text.size == 0 || strlen(time) != text.size || !sr_rfc3339_parse(time, &origin->time_ms) ||
@@ -28,33 +26,35 @@ static int set_time(struct sr_bytes text, Etcdserverpb__Origin *origin, struct s
                : sr_err_set(err, SR_INVALID, "the time is in the future");
 }
 
-static int set_text(struct sr_bytes text, const char *name, char **ret, struct sr_err *err)
+static int set_text(struct sr_bytes text, const char *name, const char **ret, struct sr_err *err)
 {
     if (!sr_attribution_is_valid(text)) {
         return sr_err_set(err, SR_INVALID, "%s: must be " SR_ATTRIBUTION_RULE, name);
     }
     if (text.size > 0) {
-        *ret = sr_unconst(text.data);
+        *ret = (const char *)text.data;
     }
     return SR_OK;
 }
 
-static int read_text(const json_t *line, const char *name, char **ret, struct sr_err *err)
+static int read_text(const struct sr_json_value *line, const char *name, const char **ret,
+                     struct sr_err *err)
 {
-    return set_text(sr_json_utf8(json_object_get(line, name)), name, ret, err);
+    return set_text(import_field_text(line, name), name, ret, err);
 }
 
-int import_origin_of_line(const json_t *line, Etcdserverpb__Origin *ret, struct sr_err *err)
+int import_origin_of_line(const struct sr_json_value *line, struct strongroom_origin *ret,
+                          struct sr_err *err)
 {
     /* A version that was imported before keeps its origin. Its other fields describe that import.
      */
-    const json_t *earlier = json_object_get(line, "origin");
+    const struct sr_json_value *earlier = import_field(line, "origin");
     if (earlier != NULL) {
         SR_TRY(import_fields_check(earlier, IMPORT_ORIGIN, err));
         line = earlier;
     }
-    etcdserverpb__origin__init(ret);
-    SR_TRY(set_time(sr_json_utf8(json_object_get(line, "time")), ret, err));
+    *ret = (struct strongroom_origin){0};
+    SR_TRY(set_time(import_field_text(line, "time"), ret, err));
     SR_TRY(read_text(line, "author", &ret->author, err));
     SR_TRY(read_text(line, "on_behalf_of", &ret->on_behalf_of, err));
     return read_text(line, "purpose", &ret->purpose, err);
@@ -76,12 +76,12 @@ static int select_text(const struct sr_json_value *document, const struct sr_jso
 }
 
 int import_origin_of_document(const struct sr_json_value *document, const struct sr_json_path *time,
-                              const struct sr_json_path *author, Etcdserverpb__Origin *ret,
+                              const struct sr_json_path *author, struct strongroom_origin *ret,
                               struct sr_err *err)
 {
     struct sr_bytes time_text = {0};
     struct sr_bytes author_text = {0};
-    etcdserverpb__origin__init(ret);
+    *ret = (struct strongroom_origin){0};
     SR_TRY_PREFIX(select_text(document, time, &time_text, err), err, "--origin-time");
     SR_TRY_PREFIX(set_time(time_text, ret, err), err, "--origin-time");
     if (author != NULL) {

@@ -8,14 +8,15 @@
 #define SR_CLI_KV_IMPORT_ORIGIN_H
 
 #include "base/err.h"
-#include "proto/rpc.pb-c.h"
+#include "client/lib/strongroom.h"
 #include "storage/policy/json_path.h"
 
-/* For a @line with the fields of `strongroom history --json`. */
-int import_origin_of_line(const json_t *line, Etcdserverpb__Origin *ret, struct sr_err *err);
+/* For a @line with the fields of `strongroom history --json`, or with an `origin`. */
+int import_origin_of_line(const struct sr_json_value *line, struct strongroom_origin *ret,
+                          struct sr_err *err);
 /* For a @document in which the paths select the values. @author may be NULL, or select nothing. */
 int import_origin_of_document(const struct sr_json_value *document, const struct sr_json_path *time,
-                              const struct sr_json_path *author, Etcdserverpb__Origin *ret,
+                              const struct sr_json_path *author, struct strongroom_origin *ret,
                               struct sr_err *err);
 
 #endif

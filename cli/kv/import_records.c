@@ -14,7 +14,9 @@
  * An export also has the subjects that were erased after it ended. The cluster rejects their
  * records, which the import skips (import_erasures.h).
  *
- * With --key-template, each line is a document instead, which is stored as it is.
+ * With --key-template, each line is a document instead, which is stored as it is. Such a file
+ * comes from another system, whose records the applications may have corrected here since an
+ * earlier import. So by default, it replaces no record.
  */
 #include <ctype.h>
 #include <errno.h>
@@ -80,9 +82,9 @@ struct pass {
     struct sr_buf hashes; /* of its chunks */
 };
 
-static bool has_type(const json_t *object, const char *type)
+static bool has_type(const struct sr_json_value *object, const char *type)
 {
-    const char *text = json_string_value(json_object_get(object, "type"));
+    const char *text = (const char *)import_field_text(object, "type").data;
     return text != NULL && strcmp(text, type) == 0;
 }
 
@@ -124,15 +126,16 @@ static int add_blob_data(struct pass *pass, struct strongroom_bytes data, struct
     return SR_OK;
 }
 
-static int process_blob_data(struct pass *pass, const json_t *object, struct sr_err *err)
+static int process_blob_data(struct pass *pass, const struct sr_json_value *object,
+                             struct sr_err *err)
 {
-    SR_TRY(text_from_json(object, "key", &pass->value, err));
+    SR_TRY(import_field_bytes(object, "key", &pass->value, err));
     if (!has_type(object, "blob_data") ||
         !sr_bytes_equal(sr_buf_bytes(&pass->key), sr_buf_bytes(&pass->value)) ||
-        json_integer_value(json_object_get(object, "offset")) != pass->blob_offset) {
+        import_field_integer(object, "offset", 0) != pass->blob_offset) {
         return sr_err_set(err, SR_INVALID, "the preceding blob is incomplete");
     }
-    SR_TRY(text_from_json(object, "data", &pass->value, err));
+    SR_TRY(import_field_bytes(object, "data", &pass->value, err));
     SR_TRY(import_fields_check(object, IMPORT_BLOB_DATA, err));
     if ((json_int_t)pass->value.size > pass->blob_size - pass->blob_offset) {
         return sr_err_set(err, SR_INVALID, "the blob has more data than its size");
@@ -141,27 +144,26 @@ static int process_blob_data(struct pass *pass, const json_t *object, struct sr_
 }
 
 /* Reads the size of a blob, or the value of another record. */
-static int parse_content(struct pass *pass, const json_t *object, struct sr_err *err)
+static int parse_content(struct pass *pass, const struct sr_json_value *object, struct sr_err *err)
 {
     if (has_type(object, "blob")) {
-        const json_t *size = json_object_get(object, "size");
         sr_buf_clear(&pass->value);
-        pass->blob_size = json_is_integer(size) ? json_integer_value(size) : -1;
+        pass->blob_size = import_field_integer(object, "size", -1);
         pass->blob_offset = 0;
         pass->uploads_blob = false;
-        struct sr_bytes digest = sr_json_utf8(json_object_get(object, "digest"));
+        struct sr_bytes digest = import_field_text(object, "digest");
         sr_buf_clear(&pass->digest);
         sr_buf_append(&pass->digest, digest.data, digest.size);
         if (!sr_blob_set_media_type(&(struct sr_blob){0},
-                                    sr_json_utf8(json_object_get(object, "media_type")))) {
+                                    import_field_text(object, "media_type"))) {
             return sr_err_set(err, SR_INVALID, "the blob has an invalid media type");
         }
         return pass->blob_size >= 0 ? SR_OK : sr_err_set(err, SR_INVALID, "the blob has no size");
     }
-    SR_TRY(text_from_json(object, "value", &pass->value, err));
+    SR_TRY(import_field_bytes(object, "value", &pass->value, err));
     /* A later version may export another type of line with a key and a value. "put" is the type of
      * a record in the output of `changes` and `node export-lost`. */
-    if (json_object_get(object, "type") != NULL && !has_type(object, "put")) {
+    if (import_field(object, "type") != NULL && !has_type(object, "put")) {
         return sr_err_set(err, SR_INVALID, "this version cannot import a line of this \"type\"");
     }
     return strongroom_value_is_blob(text_of(&pass->value))
@@ -172,11 +174,11 @@ static int parse_content(struct pass *pass, const json_t *object, struct sr_err 
 }
 
 /* Processes a line that names an omitted subject or an unreadable key in its member @name. */
-static int process_omission(struct pass *pass, const json_t *object, const char *name,
+static int process_omission(struct pass *pass, const struct sr_json_value *object, const char *name,
                             struct sr_err *err)
 {
     SR_AUTO(sr_buf_close) struct sr_buf omitted = {0};
-    SR_TRY(text_from_json(object, name, &omitted, err));
+    SR_TRY(import_field_bytes(object, name, &omitted, err));
     /* The export may have noticed it in the middle of a blob. */
     if (pass->blob_offset < pass->blob_size) {
         if (omitted.size == 0 || omitted.size > pass->key.size ||
@@ -190,7 +192,7 @@ static int process_omission(struct pass *pass, const json_t *object, const char 
             loader_abort_blob(pass->loader);
         }
     }
-    bool retracts = json_is_true(json_object_get(object, "retracts"));
+    bool retracts = import_field_is_true(object, "retracts");
     if (pass->loader == NULL) {
         if (retracts) {
             subject_set_add(pass->retracted, text_of(&omitted));
@@ -220,23 +222,25 @@ static void warn_of_unchecked(struct pass *pass)
     }
 }
 
-/* Writes the current record, or begins its blob. */
-static void load_record(struct pass *pass, const json_t *object)
+/* Writes the current record, or begins its blob. @origin may be NULL. */
+static void load_record(struct pass *pass, const struct sr_json_value *object,
+                        const struct strongroom_origin *origin)
 {
     struct strongroom_bytes key = text_of(&pass->key);
-    bool may_be_erased = json_object_get(object, "mod_revision") != NULL &&
-                         import_erasures_cover(pass->erasures, key);
+    const struct loader_record record = {pass->lines, key, text_of(&pass->value), origin};
+    bool may_be_erased =
+        import_field(object, "mod_revision") != NULL && import_erasures_cover(pass->erasures, key);
     bool is_skipped = false;
     if (has_type(object, "blob")) {
         const struct strongroom_upload upload = {
             .size = pass->blob_size,
-            .media_type = json_string_value(json_object_get(object, "media_type"))};
-        is_skipped = !loader_begin_blob(pass->loader, key, &upload, may_be_erased);
+            .media_type = (const char *)import_field_text(object, "media_type").data};
+        is_skipped = !loader_begin_blob(pass->loader, &record, &upload, may_be_erased);
         pass->uploads_blob = !is_skipped;
     } else if (may_be_erased) {
-        is_skipped = !loader_put_unless_erased(pass->loader, key, text_of(&pass->value));
+        is_skipped = !loader_put_unless_erased(pass->loader, &record);
     } else {
-        loader_put(pass->loader, key, text_of(&pass->value));
+        loader_put(pass->loader, &record);
     }
     pass->erased += is_skipped;
     if (may_be_erased && pass->loader->exit_code == EXIT_DONE) {
@@ -259,17 +263,16 @@ static int check_sizes(struct sr_bytes key, struct sr_bytes value, struct sr_err
 
 /* Counts or writes @value under the current key. @origin may be NULL. */
 static void add_version(struct pass *pass, struct sr_bytes value,
-                        const Etcdserverpb__Origin *origin)
+                        const struct strongroom_origin *origin)
 {
     const struct strongroom_bytes text = {(const char *)value.data, value.size};
     if (pass->loader == NULL) {
         import_keys_add(&pass->keys, pass->lines, sr_buf_bytes(&pass->key), value,
                         origin != NULL ? origin->time_ms : 0);
         progress_add(&pass->checked, 1);
-    } else if (origin != NULL) {
-        loader_put_with_origin(pass->loader, text_of(&pass->key), text, origin);
     } else {
-        loader_put(pass->loader, text_of(&pass->key), text);
+        loader_put(pass->loader,
+                   &(struct loader_record){pass->lines, text_of(&pass->key), text, origin});
     }
 }
 
@@ -282,35 +285,37 @@ static int process_document(struct pass *pass, struct sr_bytes line, struct sr_e
     }
     SR_TRY(import_templates_expand(&format->templates, document.root, &pass->key, err));
     SR_TRY(check_sizes(sr_buf_bytes(&pass->key), line, err));
-    Etcdserverpb__Origin origin;
+    struct strongroom_origin origin;
     if (format->has_origins) {
         SR_TRY(import_origin_of_document(document.root, &format->time_path,
                                          format->has_author ? &format->author_path : NULL, &origin,
                                          err));
-        pass->has_found_author |= origin.author[0] != 0;
+        pass->has_found_author |= origin.author != NULL;
     }
     add_version(pass, line, format->has_origins ? &origin : NULL);
     return SR_OK;
 }
 
-static bool skips_leased(struct pass *pass, const json_t *object)
+static bool skips_leased(struct pass *pass, const struct sr_json_value *object)
 {
     bool is_skipped =
-        json_object_get(object, "lease") != NULL && !option_is_set(pass->ctx, "--with-leased");
+        import_field(object, "lease") != NULL && !option_is_set(pass->ctx, "--with-leased");
     pass->leased += is_skipped;
     return is_skipped;
 }
 
-/* Processes a line with --keep-origin. An export has no times, so none of its rules apply. */
-static int process_version(struct pass *pass, const json_t *object, struct sr_err *err)
+/* Processes a version with --keep-origin. It is not from an export, whose rules do not apply. */
+static int process_version(struct pass *pass, const struct sr_json_value *object,
+                           struct sr_err *err)
 {
-    if (json_is_true(json_object_get(object, "deleted")) || has_type(object, "blob")) {
+    if (import_field_is_true(object, "deleted") || has_type(object, "blob")) {
         return sr_err_set(err, SR_INVALID, "--keep-origin imports neither deletions nor blobs");
     }
-    Etcdserverpb__Origin origin;
-    SR_TRY(text_from_json(object, "key", &pass->key, err));
+    struct strongroom_origin origin;
+    SR_TRY(import_field_bytes(object, "key", &pass->key, err));
     SR_TRY(parse_content(pass, object, err));
-    SR_TRY(import_fields_check(object, IMPORT_VALUE | IMPORT_ORIGIN | IMPORT_HISTORY, err));
+    SR_TRY(import_fields_check(
+        object, IMPORT_VALUE | IMPORT_ORIGIN | IMPORT_EARLIER_ORIGIN | IMPORT_HISTORY, err));
     SR_TRY(check_sizes(sr_buf_bytes(&pass->key), sr_buf_bytes(&pass->value), err));
     SR_TRY(import_origin_of_line(object, &origin, err));
     if (!skips_leased(pass, object)) {
@@ -319,11 +324,11 @@ static int process_version(struct pass *pass, const json_t *object, struct sr_er
     return SR_OK;
 }
 
-static int process_record(struct pass *pass, const json_t *object, struct sr_err *err)
+static int process_record(struct pass *pass, const struct sr_json_value *object, struct sr_err *err)
 {
     bool was_incomplete = pass->awaits_summary;
     pass->awaits_summary |=
-        json_object_get(object, "mod_revision") != NULL || has_type(object, "omitted");
+        import_field(object, "mod_revision") != NULL || has_type(object, "omitted");
     if (has_type(object, "omitted") || has_type(object, "unreadable")) {
         return process_omission(pass, object, has_type(object, "omitted") ? "subject" : "key", err);
     }
@@ -341,14 +346,18 @@ static int process_record(struct pass *pass, const json_t *object, struct sr_err
         return sr_err_set(err, SR_INVALID,
                           "an import deletes nothing; use `strongroom export` without --since");
     }
-    if (json_object_get(object, "deleted") != NULL) { /* the oldest version would be written last */
+    if (import_field(object, "deleted") != NULL) { /* the oldest version would be written last */
         return sr_err_set(
             err, SR_INVALID,
             "this is history; use `strongroom export` without --subject, or add --keep-origin");
     }
-    SR_TRY(text_from_json(object, "key", &pass->key, err));
+    SR_TRY(import_field_bytes(object, "key", &pass->key, err));
     SR_TRY(parse_content(pass, object, err));
-    SR_TRY(import_fields_check(object, has_type(object, "blob") ? IMPORT_BLOB : IMPORT_VALUE, err));
+    unsigned of_value = IMPORT_VALUE | (pass->format->has_origins ? IMPORT_EARLIER_ORIGIN : 0);
+    SR_TRY(import_fields_check(object, has_type(object, "blob") ? IMPORT_BLOB : of_value, err));
+    struct strongroom_origin origin;
+    bool has_origin = import_field(object, "origin") != NULL;
+    SR_TRY(has_origin ? import_origin_of_line(object, &origin, err) : SR_OK);
     SR_TRY(check_sizes(sr_buf_bytes(&pass->key), sr_buf_bytes(&pass->value), err));
     warn_of_unchecked(pass);
     if (skips_leased(pass, object) ||
@@ -357,22 +366,27 @@ static int process_record(struct pass *pass, const json_t *object, struct sr_err
     } else if (pass->loader == NULL) {
         progress_add(&pass->checked, 1);
     } else {
-        load_record(pass, object);
+        load_record(pass, object, has_origin ? &origin : NULL);
     }
     /* An empty blob ends here. */
     return has_type(object, "blob") ? add_blob_data(pass, strongroom_text(""), err) : SR_OK;
 }
 
-static int parse_line(struct pass *pass, struct sr_bytes line, struct sr_json_tree *tree,
-                      struct sr_err *err)
+/* The lines of a history have revisions or types too, but also the time of their commit. */
+static bool is_from_export(const struct sr_json_value *object)
 {
-    SR_TRY(sr_json_parse(line, tree, err));
-    import_fields_remove_ignored(pass->ctx, tree->root);
-    if (tree->size != line.size) {
-        return sr_err_set(err, SR_INVALID, "unexpected data after the record");
-    }
-    return pass->format->has_origins ? process_version(pass, tree->root, err)
-                                     : process_record(pass, tree->root, err);
+    return import_field(object, "time") == NULL &&
+           (import_field(object, "mod_revision") != NULL ||
+            (import_field(object, "type") != NULL && !has_type(object, "put")));
+}
+
+static int parse_line(struct pass *pass, struct sr_bytes line, struct sr_err *err)
+{
+    SR_AUTO(sr_json_record_close) struct sr_json_record parsed = {0};
+    SR_TRY(import_line_parse(pass->ctx, line, &parsed, err));
+    return pass->format->has_origins && !is_from_export(parsed.root)
+               ? process_version(pass, parsed.root, err)
+               : process_record(pass, parsed.root, err);
 }
 
 static int process_line(struct pass *pass, struct sr_bytes line, struct sr_err *err)
@@ -384,10 +398,8 @@ static int process_line(struct pass *pass, struct sr_bytes line, struct sr_err *
     if (line.size == 0) {
         return SR_OK;
     }
-    struct sr_json_tree tree = {0};
     int status = pass->format->has_documents ? process_document(pass, line, err)
-                                             : parse_line(pass, line, &tree, err);
-    json_decref(tree.root);
+                                             : parse_line(pass, line, err);
     SR_TRY_PREFIX(status, err, "line %" PRId64, pass->lines);
     return SR_OK;
 }
@@ -416,7 +428,7 @@ static bool await_input(struct pass *pass)
     while (pass->loader->exit_code == EXIT_DONE &&
            !command_poll(pass->ctx, pass->fd, IDLE_FLUSH_MS)) {
         if (pass->loader->in_flight == 0) {
-            loader_flush(pass->loader);
+            loader_drain(pass->loader);
         }
     }
     return pass->loader->exit_code == EXIT_DONE;
@@ -467,11 +479,16 @@ static int run_pass(struct pass *pass, struct sr_err *err)
 static int report(const struct pass *pass)
 {
     json_int_t count = pass->loader->progress.done;
-    int64_t outdated = pass->loader->outdated;
-    output_result(
-        json_pack("{sI sI}", "imported", count, "skipped",
-                  (json_int_t)pass->leased + (json_int_t)pass->erased + (json_int_t)outdated),
-        "imported %lld records\n", count);
+    const struct loader *loader = pass->loader;
+    int64_t outdated = loader->outdated;
+    json_int_t skipped =
+        pass->leased + pass->erased + outdated + loader->unchanged + loader->different;
+    output_result(json_pack("{sI sI}", "imported", count, "skipped", skipped),
+                  "imported %lld records\n", count);
+    if (loader->unchanged > 0) {
+        output_result(NULL, "skipped %" PRId64 " that exist with the same value\n",
+                      loader->unchanged);
+    }
     if (pass->leased > 0) {
         output_result(NULL, "skipped %" PRId64 " that had a lease; --with-leased imports them\n",
                       pass->leased);
@@ -482,6 +499,13 @@ static int report(const struct pass *pass)
     if (outdated > 0) {
         output_result(NULL, "skipped %" PRId64 " whose keys have a write at their time or later\n",
                       outdated);
+    }
+    if (loader->different > 0) {
+        return output_failure(pass->ctx->command, EXIT_FAILED,
+                              "the warnings name them, and all other lines were imported; to "
+                              "overwrite them, add --replace",
+                              "%" PRId64 " records exist with other values, and were not replaced",
+                              loader->different);
     }
     if (pass->loader->doubtful > 0) {
         return output_failure(
@@ -521,8 +545,15 @@ static int import_from(struct command_context *ctx, const struct format *format,
     struct pass pass = {
         .ctx = ctx, .format = format, .fd = fd, .retracted = retracted, .loader = &loader};
     pass.erasures = &erasures;
-    loader_open(&loader, ctx, check.checked.done);
-    loader.is_resuming = option_is_set(ctx, "--resume");
+    /* With origins, the cluster itself rejects a version that precedes a correction. */
+    bool keeps_existing =
+        format->has_documents && !format->has_origins && !option_is_set(ctx, "--replace");
+    loader_open(&loader, ctx,
+                (struct loader_options){.input = name,
+                                        .total = check.checked.done,
+                                        .is_ordered = format->has_origins,
+                                        .resumes = option_is_set(ctx, "--resume"),
+                                        .keeps_existing = keeps_existing});
     int status = run_pass(&pass, &err);
     if (loader_close(&loader) != EXIT_DONE) {
         return loader.exit_code;
@@ -547,7 +578,9 @@ static int check_options(const struct command_context *ctx, const struct format 
         {"--with-leased", !format->has_documents, not_for_documents},
         {"--ignore-field", !format->has_documents, not_for_documents},
         {"--keep-origin", !format->has_documents, "is for lines with keys; use --origin-time"},
-        {"--partial", !format->has_documents && !format->has_origins, "is only for an export"},
+        {"--partial", !format->has_documents, "is only for an export"},
+        {"--replace", format->has_documents && !format->has_origins,
+         "requires --key-template, and cannot be combined with --origin-time"},
         {"--origin-time", format->has_documents, "requires --key-template"},
         {"--origin-author", option_is_set(ctx, "--origin-time"), "requires --origin-time"},
         {"--resume", format->has_origins, "requires --keep-origin or --origin-time"}};
@@ -617,7 +650,8 @@ const struct command import_commands[] = {
         "cluster import-etcd`.\n"
         "    {\"key\": \"person/1\", \"value\": \"Ann\"}\n"
         "With --key-template, each line is a JSON document, as in a FHIR bulk export, and is "
-        "stored as it is. In a template, {PATH} is the value at a JSONPath, and {PATH#PREFIX} "
+        "stored as it is, unless its key exists. In a template, {PATH} is the value at a JSONPath, "
+        "and {PATH#PREFIX} "
         "is the rest of that value after PREFIX.\n"
         "    strongroom import Observation.ndjson --key-template "
         "'person/{$.subject.reference#Patient/}/Observation/{$.id}'\n"
@@ -628,9 +662,11 @@ const struct command import_commands[] = {
                    "derive each key from its line; the first template that has all of its values "
                    "is used",
                    .max_count = 16),
+            OPTION("--replace", "with --key-template: also replace records that exist"),
             OPTION("--origin-time PATH", "with --key-template: keep the time at this JSONPath"),
             OPTION("--origin-author PATH", "with --origin-time: keep the author at this JSONPath"),
-            OPTION("--keep-origin", "keep the fields time, author, on_behalf_of, and purpose"),
+            OPTION("--keep-origin",
+                   "keep the field origin, or time, author, on_behalf_of, and purpose"),
             OPTION("--resume", "with origins: skip the first lines, whose keys have a write at "
                                "their time or later"),
             OPTION("--with-leased", "also import records that had a lease; they will never expire"),

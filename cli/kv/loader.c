@@ -3,24 +3,53 @@
  * Writes records in bulk, with a ring of batches in flight. They may commit in any order, and a
  * transaction may put a key only once, so a key whose hash is already in the ring waits until the
  * ring is empty.
+ *
+ * A transaction fails as a whole, and its error does not name the record. So a batch keeps its
+ * records until it is written. If it was rejected, or one of its keys exists and must not be
+ * replaced, it is split in halves until single records remain. That happens in the order of the
+ * batches, so the error names the first such line.
  */
 #include "cli/kv/loader.h"
 
+#include <inttypes.h>
+#include <string.h>
+
+#include "base/check.h"
 #include "base/crc32.h"
-#include "proto/history.pb-c.h"
-#include "proto/message.h"
+#include "base/secret.h"
 
 #define BATCH_BYTES_MAX ((size_t)512 * 1024)
 
-void loader_open(struct loader *loader, struct command_context *ctx, int64_t total)
+void loader_open(struct loader *loader, struct command_context *ctx, struct loader_options options)
 {
     command_client(ctx);
-    *loader = (struct loader){
-        .ctx = ctx, .progress = {.verb = "imported", .total = total}, .txn = strongroom_txn_new()};
+    *loader = (struct loader){.ctx = ctx,
+                              .options = options,
+                              .progress = {.verb = "imported", .total = options.total},
+                              .txn = strongroom_txn_new()};
+    for (size_t i = 0; i < LOADER_BATCHES; i++) {
+        loader->batches[i].loader = loader;
+        sr_arena_init(&loader->batches[i].arena, SIZE_MAX);
+    }
 }
 
+/* ---- Results ---- */
+
+static bool has_error(const struct strongroom_result *result, enum sr_api_error error)
+{
+    return result->code != STRONGROOM_OK && sr_api_error_of_name(result->reason) == error;
+}
+
+/* Whether one record can be the cause of @result, unlike the loss of a quorum, for example. */
+static bool is_rejection(const struct strongroom_result *result)
+{
+    return result->code == STRONGROOM_INVALID || result->code == STRONGROOM_DENIED ||
+           result->code == STRONGROOM_REJECTED || result->code == STRONGROOM_DUPLICATE;
+}
+
+/* Counts @count records as written, or prints the failure. A rejection is that of @line. */
 static void handle_result(struct loader *loader, const struct strongroom_result *result,
-                          size_t count)
+                          size_t count, int64_t line)
 {
     if (loader->exit_code != EXIT_DONE) {
         return;
@@ -29,107 +58,208 @@ static void handle_result(struct loader *loader, const struct strongroom_result 
         progress_add(&loader->progress, (int64_t)count);
         return;
     }
+    const char *advice = sr_remote_hint(result);
+    if (result->code == STRONGROOM_OUTCOME_UNKNOWN) {
+        advice = "check `strongroom status`";
+    } else if (loader->options.keeps_existing && has_error(result, SR_API_PERMISSION_DENIED)) {
+        advice = "without --replace, you need the permission to read the keys too";
+    }
     char hint[320];
     snprintf(hint, sizeof(hint),
-             "%s. Some records may have been written, so import all of them again%s",
-             result->code == STRONGROOM_OUTCOME_UNKNOWN ? "check `strongroom status`"
-                                                        : sr_remote_hint(result),
-             loader->with_origins.size > 0 ? " with --resume" : "");
-    loader->exit_code = output_failed_call(loader->ctx->command, result, hint);
+             "%s. Some records may have been written, so import all of them again%s", advice,
+             loader->options.is_ordered ? " with --resume" : "");
+    char message[2 * SR_ERR_TEXT_MAX];
+    struct strongroom_result named = *result;
+    if (is_rejection(result)) {
+        snprintf(message, sizeof(message), "%s: line %" PRId64 ": %s", loader->options.input, line,
+                 result->message);
+        named.message = message;
+    }
+    loader->exit_code = output_failed_call(loader->ctx->command, &named, hint);
 }
 
-static void on_committed(void *arg, const struct strongroom_result *result)
+/* Whether the transaction of @result has written nothing, and a part of its records might be
+ * written. A lost response does not show whether the conditions held. */
+static bool needs_split(const struct loader *loader, const struct strongroom_result *result)
 {
-    struct loader_batch *batch = arg;
-    handle_result(batch->loader, result, batch->count);
-    batch->loader->in_flight--;
-    batch->count = 0;
+    return is_rejection(result) || (result->code == STRONGROOM_OK && !result->succeeded) ||
+           (result->code == STRONGROOM_RESPONSE_LOST && loader->options.keeps_existing);
 }
 
-static bool has_error(const struct strongroom_result *result, enum sr_api_error error)
+static void warn_about(const struct loader_record *record, const char *before, const char *after)
 {
-    return result->code != STRONGROOM_OK && sr_api_error_of_name(result->reason) == error;
+    SR_AUTO(sr_buf_wipe) struct sr_buf shown = {0};
+    text_escape(record->key, false, &shown);
+    output_warning("line %" PRId64 ": %s%.*s %s", record->line, before, (int)shown.size,
+                   (const char *)shown.data, after);
 }
 
-/* Whether the newest version of @key is an imported one. Otherwise an application has written the
- * key, and the cluster may never have had the version that it has just rejected. */
-static bool was_imported(struct command_context *ctx, struct sr_bytes key)
+/* Counts @record, which the cluster has rejected as outdated. Unless the newest version of its key
+ * is an imported one, an application has written the key, and the cluster may never have had this
+ * version. */
+static void skip_outdated(struct loader *loader, const struct loader_record *record)
 {
-    struct sr_remote *remote = command_remote(ctx);
-    Strongroom__V1__HistoryRequest request = STRONGROOM__V1__HISTORY_REQUEST__INIT;
-    request.key = sr_binary_from(key);
-    request.limit = 1;
-    const Strongroom__V1__HistoryResponse *response = (const void *)sr_remote_call(
-        remote, SR_METHOD_HISTORY_LIST, REMOTE_READ, &request.base, NULL, &(struct sr_err){0});
-    bool is_imported =
-        response != NULL && response->n_versions > 0 && response->versions[0]->origin != NULL;
-    sr_arena_reset(&remote->arena);
-    return is_imported;
-}
-
-/* Counts the only version of the batch, which the cluster has rejected as outdated. */
-static void skip_outdated(struct loader *loader)
-{
+    struct command_context *ctx = loader->ctx;
+    const struct strongroom_options newest = {.flags = STRONGROOM_KEYS_ONLY, .limit = 1};
     loader->outdated++;
-    if (!was_imported(loader->ctx, sr_buf_bytes(&loader->last_key))) {
-        SR_AUTO(sr_buf_wipe) struct sr_buf shown = {0};
-        text_escape(text_of(&loader->last_key), false, &shown);
-        output_warning("a version of %.*s may be missing: the key has a later write that was not "
-                       "imported, or you may not read it",
-                       (int)shown.size, (const char *)shown.data);
+    if (strongroom_history(ctx->client, record->key, NULL, strongroom_text(""), &newest,
+                           command_result(ctx)) != STRONGROOM_OK ||
+        ctx->result->change_count == 0 || ctx->result->changes[0].origin == NULL) {
+        warn_about(record, "a version of ",
+                   "may be missing: the key has a later write that was not imported, or you may "
+                   "not read it");
         loader->doubtful++;
     }
 }
 
-/* Commits @batch, and waits for the result. The library's transactions have no origins. */
-static void commit_with_origins(struct loader *loader, struct loader_batch *batch)
-{
-    struct command_context *ctx = loader->ctx;
-    (void)strongroom_call(ctx->client, sr_method(SR_METHOD_KV_TXN)->path,
-                          text_of(&loader->with_origins), NULL, command_result(ctx));
-    loader->is_resuming = loader->is_resuming && has_error(ctx->result, SR_API_ORIGIN_OUTDATED);
-    if (loader->is_resuming) {
-        skip_outdated(loader);
-    } else {
-        handle_result(loader, ctx->result, batch->count);
-    }
-    sr_buf_wipe(&loader->with_origins);
-    sr_buf_wipe(&loader->last_key);
-    batch->count = 0;
-}
+/* ---- Transactions ---- */
 
-void loader_flush(struct loader *loader)
+/* Starts to write @count records. Without options->done, the last result is then their outcome. */
+static enum strongroom_code commit(struct loader *loader, const struct loader_record *records,
+                                   size_t count, const struct strongroom_options *options)
 {
-    struct command_context *ctx = loader->ctx;
-    struct loader_batch *batch = &loader->batches[loader->filling];
-    struct strongroom_options options = {.done = on_committed, .arg = batch};
-    if (batch->count == 0 || loader->exit_code != EXIT_DONE) {
-        return;
-    }
-    if (loader->with_origins.size > 0) {
-        commit_with_origins(loader, batch);
-        return;
-    }
-    batch->loader = loader;
-    loader->in_flight++;
-    if (strongroom_commit(ctx->client, loader->txn, &options, command_result(ctx)) !=
-        STRONGROOM_OK) {
-        on_committed(batch, ctx->result);
-    }
-    strongroom_dispatch(ctx->client);
     strongroom_txn_reset(loader->txn);
-    loader->txn_bytes = 0;
-    loader->filling = (loader->filling + 1) % LOADER_BATCHES;
-    while (loader->batches[loader->filling].count > 0) {
-        command_poll(ctx, -1, -1);
+    for (const struct loader_record *record = records; record < records + count; record++) {
+        if (loader->options.keeps_existing) {
+            strongroom_txn_if(loader->txn, STRONGROOM_VERSION_OF, record->key, STRONGROOM_EQUAL, 0);
+        }
+        strongroom_txn_put_with_origin(loader->txn, record->key, record->value, record->origin,
+                                       NULL);
+    }
+    return strongroom_commit(loader->ctx->client, loader->txn, options,
+                             command_result(loader->ctx));
+}
+
+/* Counts @count records of which at least one exists, if all have the values of the input, or if
+ * there is only one. False: they must be split. The cluster compares the values, so the importer
+ * receives none. */
+static bool count_existing(struct loader *loader, const struct loader_record *records, size_t count)
+{
+    struct command_context *ctx = loader->ctx;
+    strongroom_txn_reset(loader->txn);
+    for (size_t i = 0; i < count; i++) {
+        strongroom_txn_if_value(loader->txn, records[i].key, STRONGROOM_EQUAL, records[i].value);
+    }
+    if (strongroom_commit(ctx->client, loader->txn, NULL, command_result(ctx)) == STRONGROOM_OK &&
+        ctx->result->succeeded) {
+        loader->unchanged += (int64_t)count;
+    } else if (count > 1 && needs_split(loader, ctx->result)) {
+        return false;
+    } else if (ctx->result->code != STRONGROOM_OK) {
+        handle_result(loader, ctx->result, 0, records->line);
+    } else {
+        warn_about(records, "", "has another value, which is kept");
+        loader->different++;
+    }
+    return true;
+}
+
+/* Handles the last result, which is that of writing only @record. */
+static void handle_single(struct loader *loader, const struct loader_record *record)
+{
+    const struct strongroom_result *result = loader->ctx->result;
+    if (record->origin != NULL) {
+        loader->options.resumes &= has_error(result, SR_API_ORIGIN_OUTDATED);
+    }
+    if (record->origin != NULL && loader->options.resumes) {
+        skip_outdated(loader, record);
+    } else {
+        handle_result(loader, result, 1, record->line);
     }
 }
 
-static void drain_ring(struct loader *loader)
+/* Makes a call for @record alone. The largest records do not fit in a transaction. */
+static void put_single(struct loader *loader, const struct loader_record *record)
 {
-    loader_flush(loader);
-    while (loader->in_flight > 0) {
+    (void)strongroom_put_with_origin(loader->ctx->client, record->key, record->value,
+                                     record->origin, NULL, command_result(loader->ctx));
+}
+
+/* Writes @count records in their order, and waits for that. It recurses at most seven times. */
+static void write_part(struct loader *loader, const struct loader_record *records, size_t count)
+{
+    if (loader->exit_code != EXIT_DONE) {
+        return;
+    }
+    if (count == 1 && !loader->options.keeps_existing) {
+        put_single(loader, records);
+        handle_single(loader, records);
+        return;
+    }
+    (void)commit(loader, records, count, NULL);
+    const struct strongroom_result *result = loader->ctx->result;
+    if (!needs_split(loader, result) || (count == 1 && is_rejection(result))) {
+        handle_result(loader, result, count, records->line);
+    } else if (is_rejection(result) || !count_existing(loader, records, count)) {
+        write_part(loader, records, count / 2);
+        write_part(loader, records + count / 2, count - count / 2);
+    }
+}
+
+/* ---- The ring ---- */
+
+static void clear_batch(struct loader_batch *batch)
+{
+    for (size_t i = 0; i < batch->count; i++) {
+        const struct loader_record *record = &batch->records[i];
+        sr_secret_wipe(sr_unconst(record->key.data), record->key.size);
+        sr_secret_wipe(sr_unconst(record->value.data), record->value.size);
+    }
+    sr_arena_reset(&batch->arena);
+    batch->count = batch->bytes = 0;
+}
+
+/* A completion must not block, so a batch that needs further calls stays in the ring. */
+static void on_committed(void *arg, const struct strongroom_result *result)
+{
+    struct loader_batch *batch = arg;
+    batch->is_in_flight = false;
+    batch->loader->in_flight--;
+    if (!needs_split(batch->loader, result)) {
+        handle_result(batch->loader, result, batch->count, 0);
+        clear_batch(batch);
+    }
+}
+
+/* Waits until @batch is written or has failed, and empties it. */
+static void complete_batch(struct loader *loader, struct loader_batch *batch)
+{
+    while (batch->is_in_flight) {
         command_poll(loader->ctx, -1, -1);
+    }
+    if (batch->count > 0) {
+        write_part(loader, batch->records, batch->count);
+        clear_batch(batch);
+    }
+}
+
+/* Sends the current batch, and makes the oldest one the next. */
+static void send_batch(struct loader *loader)
+{
+    struct loader_batch *batch = &loader->batches[loader->filling];
+    const struct strongroom_options options = {.done = on_committed, .arg = batch};
+    if (batch->count == 0) {
+        return;
+    }
+    if (loader->options.is_ordered || loader->exit_code != EXIT_DONE) {
+        complete_batch(loader, batch);
+        return;
+    }
+    batch->is_in_flight = true;
+    loader->in_flight++;
+    if (commit(loader, batch->records, batch->count, &options) != STRONGROOM_OK) {
+        on_committed(batch, loader->ctx->result);
+    }
+    strongroom_dispatch(loader->ctx->client);
+    loader->filling = (loader->filling + 1) % LOADER_BATCHES;
+    complete_batch(loader, &loader->batches[loader->filling]);
+}
+
+void loader_drain(struct loader *loader)
+{
+    send_batch(loader);
+    for (size_t i = 1; i < LOADER_BATCHES; i++) {
+        complete_batch(loader, &loader->batches[(loader->filling + i) % LOADER_BATCHES]);
     }
 }
 
@@ -145,91 +275,87 @@ static bool is_in_ring(const struct loader *loader, uint32_t hash)
     return false;
 }
 
-void loader_put(struct loader *loader, struct strongroom_bytes key, struct strongroom_bytes value)
+static void *copy_into(struct loader_batch *batch, const void *data, size_t size)
 {
-    uint32_t hash = sr_crc32(key.data, key.size);
-    size_t size = key.size + value.size;
-    if (is_in_ring(loader, hash)) {
-        drain_ring(loader);
+    if (size == 0) {
+        return sr_unconst("");
     }
-    if (loader->batches[loader->filling].count == SR_TXN_OPS_MAX ||
-        loader->txn_bytes + size > BATCH_BYTES_MAX) {
-        loader_flush(loader);
-    }
-    if (loader->exit_code != EXIT_DONE) {
-        return;
-    }
-    if (size > BATCH_BYTES_MAX) { /* the largest records do not fit in a transaction */
-        (void)strongroom_put(loader->ctx->client, key, value, NULL, command_result(loader->ctx));
-        handle_result(loader, loader->ctx->result, 1);
-        return;
-    }
-    struct loader_batch *batch = &loader->batches[loader->filling];
-    batch->hashes[batch->count++] = hash;
-    loader->txn_bytes += size;
-    strongroom_txn_put(loader->txn, key, value, NULL);
+    void *copy = sr_arena_alloc(&batch->arena, size);
+    sr_check(copy != NULL);
+    batch->bytes += size;
+    return memcpy(copy, data, size);
 }
 
-void loader_put_with_origin(struct loader *loader, struct strongroom_bytes key,
-                            struct strongroom_bytes value, const Etcdserverpb__Origin *origin)
+static void add_copy(struct loader_batch *batch, struct loader_record record, uint32_t hash)
 {
-    Etcdserverpb__PutRequest put = ETCDSERVERPB__PUT_REQUEST__INIT;
-    put.key = (ProtobufCBinaryData){key.size, sr_unconst(key.data)};
-    put.value = (ProtobufCBinaryData){value.size, sr_unconst(value.data)};
-    put.origin = sr_unconst(origin);
-    Etcdserverpb__RequestOp op = ETCDSERVERPB__REQUEST_OP__INIT;
-    op.request_case = ETCDSERVERPB__REQUEST_OP__REQUEST_REQUEST_PUT;
-    op.request_put = &put;
-    /* Protobuf merges concatenated messages, so each put is packed as a transaction of its own. */
-    Etcdserverpb__TxnRequest txn = ETCDSERVERPB__TXN_REQUEST__INIT;
-    txn.success = (Etcdserverpb__RequestOp *[]){&op};
-    txn.n_success = 1;
+    record.key.data = copy_into(batch, record.key.data, record.key.size);
+    record.value.data = copy_into(batch, record.value.data, record.value.size);
+    if (record.origin != NULL) {
+        struct strongroom_origin *origin = copy_into(batch, record.origin, sizeof(*origin));
+        const char **texts[] = {&origin->author, &origin->on_behalf_of, &origin->purpose};
+        for (size_t i = 0; i < sizeof(texts) / sizeof(texts[0]); i++) {
+            if (*texts[i] != NULL) {
+                *texts[i] = copy_into(batch, *texts[i], strlen(*texts[i]) + 1);
+            }
+        }
+        record.origin = origin;
+    }
+    batch->hashes[batch->count] = hash;
+    batch->records[batch->count++] = record;
+}
 
-    struct loader_batch *batch = &loader->batches[loader->filling];
-    uint32_t hash = sr_crc32(key.data, key.size);
-    size_t size = etcdserverpb__txn_request__get_packed_size(&txn);
-    /* A rejection does not name its record, so a resumed import sends one at a time. */
-    if (loader->is_resuming || is_in_ring(loader, hash) || batch->count == SR_TXN_OPS_MAX ||
-        loader->with_origins.size + size > BATCH_BYTES_MAX) {
-        loader_flush(loader);
+void loader_put(struct loader *loader, const struct loader_record *record)
+{
+    uint32_t hash = sr_crc32(record->key.data, record->key.size);
+    size_t size = record->key.size + record->value.size;
+    /* Most versions at the start of a resumed import are rejected, so a batch would not help. */
+    if (size > BATCH_BYTES_MAX || (loader->options.resumes && record->origin != NULL)) {
+        loader_drain(loader);
+        write_part(loader, record, 1);
+        return;
+    }
+    if (is_in_ring(loader, hash)) {
+        loader_drain(loader);
+    }
+    const struct loader_batch *batch = &loader->batches[loader->filling];
+    if (batch->count == SR_TXN_OPS_MAX || batch->bytes + size > BATCH_BYTES_MAX) {
+        send_batch(loader);
     }
     if (loader->exit_code == EXIT_DONE) {
-        batch->hashes[batch->count++] = hash;
-        sr_buf_wipe(&loader->last_key);
-        sr_buf_append(&loader->last_key, key.data, key.size);
-        sr_buf_reserve_wiping(&loader->with_origins, size);
-        sr_message_append(&loader->with_origins, &txn.base);
+        add_copy(&loader->batches[loader->filling], *record, hash);
     }
 }
 
-bool loader_put_unless_erased(struct loader *loader, struct strongroom_bytes key,
-                              struct strongroom_bytes value)
+bool loader_put_unless_erased(struct loader *loader, const struct loader_record *record)
 {
-    drain_ring(loader);
+    loader_drain(loader);
     if (loader->exit_code != EXIT_DONE) {
         return true;
     }
-    (void)strongroom_put(loader->ctx->client, key, value, NULL, command_result(loader->ctx));
+    put_single(loader, record);
     if (has_error(loader->ctx->result, SR_API_SUBJECT_ERASED)) {
         return false;
     }
-    handle_result(loader, loader->ctx->result, 1);
+    handle_single(loader, record);
     return true;
 }
 
-bool loader_begin_blob(struct loader *loader, struct strongroom_bytes key,
+/* ---- Blobs ---- */
+
+bool loader_begin_blob(struct loader *loader, const struct loader_record *record,
                        const struct strongroom_upload *upload, bool may_be_erased)
 {
-    drain_ring(loader);
+    loader_drain(loader);
     if (loader->exit_code != EXIT_DONE) {
         return true;
     }
-    (void)strongroom_blob_create(loader->ctx->client, key, upload, &loader->blob, NULL,
+    loader->blob_line = record->line;
+    (void)strongroom_blob_create(loader->ctx->client, record->key, upload, &loader->blob, NULL,
                                  command_result(loader->ctx));
     if (may_be_erased && has_error(loader->ctx->result, SR_API_SUBJECT_ERASED)) {
         return false;
     }
-    handle_result(loader, loader->ctx->result, 0);
+    handle_result(loader, loader->ctx->result, 0, loader->blob_line);
     return true;
 }
 
@@ -237,7 +363,7 @@ void loader_write_blob(struct loader *loader, struct strongroom_bytes data)
 {
     if (loader->exit_code == EXIT_DONE) {
         (void)strongroom_blob_write(loader->blob, data, NULL, command_result(loader->ctx));
-        handle_result(loader, loader->ctx->result, 0);
+        handle_result(loader, loader->ctx->result, 0, loader->blob_line);
     }
 }
 
@@ -245,7 +371,7 @@ void loader_end_blob(struct loader *loader)
 {
     if (loader->exit_code == EXIT_DONE) {
         (void)strongroom_blob_commit(loader->blob, NULL, command_result(loader->ctx));
-        handle_result(loader, loader->ctx->result, 1);
+        handle_result(loader, loader->ctx->result, 1, loader->blob_line);
     }
     strongroom_blob_close(SR_TAKE(loader->blob));
 }
@@ -258,8 +384,11 @@ void loader_abort_blob(struct loader *loader)
 int loader_close(struct loader *loader)
 {
     strongroom_blob_close(loader->blob);
-    drain_ring(loader);
+    loader_drain(loader);
     progress_clear();
     strongroom_txn_free(loader->txn);
+    for (size_t i = 0; i < LOADER_BATCHES; i++) {
+        sr_arena_close(&loader->batches[i].arena);
+    }
     return loader->exit_code;
 }

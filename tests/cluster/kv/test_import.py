@@ -8,7 +8,14 @@ import pytest
 from harness import messages as m
 from harness.auth.protected import ProtectedCluster
 from harness.command import Command, sr as sr
-from harness.erasure.cluster import deployment as deployment, put, rejection, restore_new_cluster, start_with_subjects
+from harness.erasure.cluster import (
+    deployment as deployment,
+    erase,
+    put,
+    rejection,
+    restore_new_cluster,
+    start_with_subjects,
+)
 from harness.runbook import Runbook, blocks
 
 BY_PATIENT = [
@@ -43,7 +50,7 @@ def origins(sr, key=PLAN):
 def test_documents_are_stored_as_they_are(sr, tmp_path):
     claim = '{"resourceType": "Claim", "id": 7, "patient": {"reference": "Patient/b"}, "total": 1.50, "type": "x"}'
     lines = [*(resource(str(number), "Patient/a") for number in range(300)), claim, claim]
-    assert sr.json("import", write(tmp_path / "in", lines), *BY_PATIENT)[0]["imported"] == 302
+    assert sr.json("import", write(tmp_path / "in", lines), *BY_PATIENT) == [{"imported": 301, "skipped": 1}]
     assert sr("get", "person/b/Claim/7").decode() == claim
     assert len(sr.json("list", "person/a/Observation/")) == 300
 
@@ -67,6 +74,57 @@ def test_a_doubtful_document_stops_the_import_before_any_write(sr, tmp_path, lin
     sr.fails(3, "get", "person/1/Observation/1")
 
 
+def test_a_repeated_import_keeps_corrections(sr, tmp_path):
+    lines = [resource(str(number), "Patient/again") for number in range(400)]
+    sr("import", write(tmp_path / "in", lines[:200]), *BY_PATIENT)
+    corrected = "person/again/Observation/150"
+    sr("put", corrected, "corrected")
+    done = sr.run(["import", write(tmp_path / "in", lines), *BY_PATIENT, "--json"], 1, b"", {})
+    assert json.loads(done.stdout.splitlines()[0]) == {"imported": 200, "skipped": 200}
+    assert f"line 151: {corrected} has another value".encode() in done.stderr and b"--replace" in done.stderr
+    records = sr.json("list", "person/again/")
+    assert len(records) == 400 and [one["value"] for one in records if one["version"] > 1] == ["corrected"]
+    sr("import", tmp_path / "in", *BY_PATIENT, "--replace")
+    assert json.loads(sr("get", corrected)) == lines[150]
+    assert sr.json("import", tmp_path / "in", *BY_PATIENT) == [{"imported": 0, "skipped": 400}]
+
+
+def test_a_rejection_names_its_first_line(one_node, tmp_path):
+    one_node.nodes[0].grace_period_ms = 0
+    start_with_subjects(one_node)
+    sr = Command(one_node)
+    sr("put", "person/gone/Patient", "{}")
+    erase(one_node, "person/gone/")
+    lines = [
+        resource(str(number), "Patient/gone" if number in (299, 310, 500) else "Patient/1") for number in range(600)
+    ]
+    for options in [], ["--replace"]:
+        error = sr.fails(1, "import", write(tmp_path / "in", lines), *BY_PATIENT, *options)
+        assert f"{tmp_path / 'in'}: line 300: " in error and "erased" in error
+    sr("get", "person/1/Observation/298")
+    lines = [PLANS[0], "", {**PLANS[0], "key": "person/gone/plan"}]
+    assert "line 3: " in sr.fails(1, "import", write(tmp_path / "in", lines), "--keep-origin")
+
+
+def test_an_export_carries_origins_to_its_import(sr, tmp_path):
+    sr("import", write(tmp_path / "in", [{**PLANS[0], "key": f"moved/{name}"} for name in "bd"]), "--keep-origin")
+    sr("txn", "put", "moved/a", "plain", "put", "moved/c", "plain")
+    sr("blob", "put", "moved/e", stdin=b"scan")
+    header, *lines = map(json.loads, sr("export", "moved/").replace(b'"moved/', b'"arrived/').splitlines())
+    assert [line.get("origin") for line in lines[:4]] == [None, ORIGINS[0], None, ORIGINS[0]]
+    assert header["origin"].keys() > ORIGINS[0].keys()
+    assert ORIGINS[0] in [line.get("origin") for line in sr.json("changes", "moved/")]
+
+    assert "add --keep-origin" in sr.fails(2, "import", write(tmp_path / "in", [header, *lines]))
+    assert "truncated" in sr.fails(2, "import", write(tmp_path / "cut", [header, *lines[:2]]), "--keep-origin")
+    sr("import", tmp_path / "cut", "--keep-origin", "--partial")
+    assert sr.json("import", tmp_path / "in", "--keep-origin", "--resume") == [{"imported": 4, "skipped": 1}]
+    assert [origins(sr, f"arrived/{name}") for name in "bcd"] == [ORIGINS[:1], [None], ORIGINS[:1]]
+    assert sr("blob", "get", "arrived/e") == b"scan"
+    sr("import", tmp_path / "in", "--ignore-field", "origin")
+    assert origins(sr, "arrived/b") == [ORIGINS[0], None]
+
+
 def test_invalid_options_are_rejected(sr):
     for options in (
         "--key-template=constant",
@@ -76,6 +134,8 @@ def test_invalid_options_are_rejected(sr):
         "--key-template={$.id} --origin-author=$.a",
         "--origin-time=$.t",
         "--resume",
+        "--replace",
+        "--key-template={$.id} --origin-time=$.t --replace",
     ):
         sr.fails(2, "import", "-", *options.split())
 
@@ -159,9 +219,9 @@ def test_an_origin_needs_its_role_and_starts_the_retention(tmp_path):
         assert all(one["author"] == "app" and one["time"][:19] >= now for one in versions)
         exported = cluster.strongroom("export", "--subject", "person/1/", "--no-audit", client="app").stdout
         assert [json.loads(line).get("origin") for line in exported.splitlines()][:-1] == ORIGINS[::-1]
-        entries = cluster.run("root", "audit search --operation txn")
-        entries = [entry for entry in entries if entry["outcome"] == "ok"]
-        assert len(entries) == 3 and all(one["time"][:19] >= now and "origins" in json.dumps(one) for one in entries)
+        entries = cluster.run("root", "audit search --operation put,txn")
+        entries = [entry for entry in entries if entry["outcome"] == "ok" and "origins" in entry["detail"]]
+        assert len(entries) == 3 and all(one["time"][:19] >= now for one in entries)
 
         # The review of an erasure counts from the same time.
         cluster.strongroom("erase", "person/1/", "--reason", "due", "--yes", client="root")
