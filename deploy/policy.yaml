@@ -213,7 +213,7 @@ auth:
 #         type: plain # for strings and numbers; `ignore_case` for the same without case; or `time`
 #     unique: true # whether a write that gives two records the same values is rejected; false by default
 #     unique_within: person/*/ # compare only records below the same match of this start of `keys`; all by default
-#     allow_empty: false # whether the status omits the notice that a new index has no records yet
+#     allow_empty: false # whether the status omits the notice that a new index has no records yet; only at its creation
 
 # The values below a subject are encrypted with that subject's own key, which `strongroom erase` destroys
 # (docs/operations/erasure.md).

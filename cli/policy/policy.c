@@ -242,6 +242,23 @@ static int apply(struct command_context *ctx, const struct sr_policy *policy, js
     return had_no_effect ? witness_check(&ctx->remote) : witness_await(&ctx->remote);
 }
 
+/* A policy only creates indexes, so its allow_empty does not end the notice of one that exists. */
+static void warn_of_unused(const Strongroom__V1__PolicyState *state, const struct sr_policy *policy)
+{
+    for (unsigned i = 0; i < policy->indexes_count; i++) {
+        const struct sr_declared_index *declared = &policy->indexes[i];
+        for (size_t j = 0; declared->allow_empty && j < state->n_indexes; j++) {
+            if (strcmp(state->indexes[j]->name, declared->name) == 0 &&
+                !state->indexes[j]->allow_empty) {
+                output_warning(
+                    "indexes[%u].allow_empty has no effect, because the index %s exists: "
+                    "repeat `strongroom index create` with --allow-empty instead",
+                    i, declared->name);
+            }
+        }
+    }
+}
+
 static int compare_with(struct command_context *ctx, const struct sr_policy *policy)
 {
     const Strongroom__V1__PolicyGetResponse *response =
@@ -252,6 +269,7 @@ static int compare_with(struct command_context *ctx, const struct sr_policy *pol
     if (changes == NULL) {
         return sr_remote_fail(&ctx->remote, &ctx->err);
     }
+    warn_of_unused(response->state, policy);
     return strcmp(ctx->definition->name, "policy diff") == 0
                ? diff(changes, response->state->version)
                : apply(ctx, policy, changes, pending_policy(response->state));

@@ -229,10 +229,26 @@ static void handle_open_emergency(struct sr_api *api, struct sr_call *call,
     api_policy_propose(api, call, SR_POLICY_CHANGE(OPEN_EMERGENCY, open_emergency, request));
 }
 
+/* Two methods share their requests with another, and use only some of the fields. 0.9.0 accepted
+ * the rest, so that fails only in strict mode. Returns whether @call has failed with @text. */
+static bool rejects_unused(struct sr_call *call, bool is_set, enum sr_api_error error,
+                           const char *text)
+{
+    if (!is_set || !call->is_strict) {
+        return false;
+    }
+    sr_call_fail(call, error, text);
+    return true;
+}
+
 static void handle_close_emergency(struct sr_api *api, struct sr_call *call,
                                    ProtobufCMessage *message)
 {
     Strongroom__V1__EmergencyAccessRequest *request = (void *)message;
+    if (rejects_unused(call, request->duration_ms != 0, SR_API_EMERGENCY_INVALID,
+                       "strongroom: duration_ms: only for opening an emergency access")) {
+        return;
+    }
     api_policy_propose(api, call, SR_POLICY_CHANGE(CLOSE_EMERGENCY, close_emergency, request));
 }
 
@@ -244,9 +260,13 @@ static void handle_hold(struct sr_api *api, struct sr_call *call, ProtobufCMessa
 
 static void handle_release_hold(struct sr_api *api, struct sr_call *call, ProtobufCMessage *message)
 {
-    api_policy_propose(
-        api, call,
-        SR_POLICY_CHANGE(RELEASE_HOLD, release_hold, (Strongroom__V1__HoldRequest *)message));
+    Strongroom__V1__HoldRequest *request = (void *)message;
+    if (rejects_unused(call, request->is_prefix || request->allow_empty, SR_API_POLICY_INVALID,
+                       "strongroom: is_prefix and allow_empty: only for placing a hold; a release "
+                       "ends the one hold with this name and case")) {
+        return;
+    }
+    api_policy_propose(api, call, SR_POLICY_CHANGE(RELEASE_HOLD, release_hold, request));
 }
 
 static void handle_purge(struct sr_api *api, struct sr_call *call, ProtobufCMessage *message)

@@ -53,6 +53,18 @@ def test_etcds_errors_have_details_in_grpc_only_in_strict_mode(shared):
     assert json_info(shared, "POST", "/v3/kv/put", "{}") == expected
 
 
+def test_strict_mode_rejects_a_field_that_its_method_does_not_use(shared):
+    hold = {"subject": b"person/1/", "case_name": "inquest", "reason": "closed"}
+    for method, request, field in [
+        ("ReleaseHold", m.HoldRequest(**hold, is_prefix=True), "is_prefix"),
+        ("ReleaseHold", m.HoldRequest(**hold, allow_empty=True), "allow_empty"),
+        ("CloseEmergencyAccess", m.EmergencyAccessRequest(subject=b"person/1/", duration_ms=1), "duration_ms"),
+    ]:
+        call = f"/strongroom.v1.Policy/{method}", request.SerializeToString()
+        assert field in grpc_error(shared, *call, STRICT).details()
+        assert field not in grpc_error(shared, *call).details()
+
+
 def test_errors_of_the_transport_and_of_locks_have_reasons(shared):
     for reason, *call in [
         ("METHOD_NOT_FOUND", "/no.Such/Method", b""),

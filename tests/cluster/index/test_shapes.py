@@ -100,6 +100,17 @@ def test_a_policy_declares_an_index_that_is_unique_for_each_tenant(node, tmp_pat
     assert len(run(node, "find mrn 1001").splitlines()) == 2
 
 
+def test_a_policy_warns_of_allow_empty_for_an_index_that_exists(node, tmp_path):
+    create = "index create x --keys p/ --field $.id"
+    run(node, create)
+    declared = {"name": "x", "keys": "p/", "allow_empty": True, "fields": [{"paths": ["$.id"]}]}
+    path = tmp_path / "policy.yaml"
+    path.write_text(f"{node.cluster.strongroom('policy', 'show').stdout}\nindexes: {json.dumps([declared])}\n")
+    assert "indexes[0].allow_empty has no effect" in run(node, f"policy apply {path}")
+    run(node, create + " --allow-empty")
+    assert "no effect" not in run(node, f"policy apply {path}")
+
+
 def test_an_empty_index_is_ready_with_a_notice(node):
     create = "index create x --keys p/ --unique --field $.identifier[*].valeu"
     put(node, b"p/1", b'{"identifier": [{"value": "1"}]}')
