@@ -51,8 +51,8 @@ def serializable(result: _Result) -> _Result:
     """Decorates the class of a result. A named tuple remains one, so that code that unpacks it keeps working."""
     hooks: dict[str, Any] = {"__get_pydantic_core_schema__": staticmethod(_pydantic_schema)}
     if not dataclasses.is_dataclass(result):
-        twin = dataclasses.make_dataclass(result.__name__, result.__annotations__.items(), frozen=True, repr=False)
-        hooks |= {name: getattr(twin, name) for name in ("__dataclass_fields__", "__dataclass_params__")}
+        model = dataclasses.make_dataclass(result.__name__, result.__annotations__.items(), frozen=True, repr=False)
+        hooks |= {name: getattr(model, name) for name in ("__dataclass_fields__", "__dataclass_params__")}
     for name, hook in hooks.items():
         setattr(result, name, hook)
     return result
