@@ -2,7 +2,7 @@
 strongroom_library(sr_api
     SOURCES services.c
         core/admission.c core/dispatch.c core/generation.c core/loop.c core/pending.c
-        core/prefetch.c core/propose.c core/read.c core/request_id.c core/response.c
+        core/read_threads.c core/propose.c core/read.c core/request_id.c core/response.c
         core/query.c core/slow_log.c core/timing.c
         core/pacing.c core/share_checks.c core/streams.c core/subject_reads.c core/subrequest.c core/worker.c
         audit/audit.c audit/denials.c audit/event.c audit/moved.c audit/read.c audit/response.c audit/service.c

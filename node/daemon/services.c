@@ -183,7 +183,7 @@ static void describe_services(struct sr_node *node, struct sr_api_env *ret)
         .failover = sr_node_failover,
         .read_backups = sr_node_read_backups,
         .certificates = node->certificates,
-        .prefetches = true,
+        .has_read_threads = true,
         .watch_metrics = &node->watch_metrics,
         .watch_progress_interval_ms = config->client.watch_progress_interval_ms,
         .arg = node,

@@ -29,6 +29,7 @@
 #include "proto/index.pb-c.h"
 #include "proto/message.h"
 #include "proto/methods.h"
+#include "proto/rejection.h"
 #include "proto/subject_export.pb-c.h"
 #include "storage/state/cluster/cluster.h"
 #include "storage/state/cluster/cluster_command.h"
@@ -316,6 +317,19 @@ enum sr_api_error api_permits_request(struct sr_api *api, const struct sr_call *
         error = api_assume_more(&caller);
     } while (error != SR_API_PERMISSION_DENIED && !permits_keys(api_access(api), &caller, message));
     return error;
+}
+
+int api_authorize_batch(struct sr_api *api, struct api_pending *pending, struct sr_view *view,
+                        struct api_batch *batch)
+{
+    (void)view;
+    const ProtobufCMessage *request = api_unpack_request_into(batch->arena, pending->call);
+    batch->input = request;
+    /* The permissions may have been revoked while the call waited. */
+    api_access_refresh(api);
+    return sr_reject(&batch->err, request == NULL
+                                      ? SR_API_TOO_MANY_REQUESTS
+                                      : api_permits_request(api, pending->call, request));
 }
 
 enum sr_api_error api_reidentify(struct sr_api *api, const struct sr_call *call)

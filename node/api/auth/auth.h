@@ -91,6 +91,9 @@ enum sr_api_error api_permits(struct sr_api *api, const struct sr_call *call, en
  * pipeline calls this, and a read that waits must call it again. */
 enum sr_api_error api_permits_request(struct sr_api *api, const struct sr_call *call,
                                       const ProtobufCMessage *message);
+/* An api_pending_ops.read that does so. It sets batch->input to the request. */
+int api_authorize_batch(struct sr_api *api, struct api_pending *pending, struct sr_view *view,
+                        struct api_batch *batch);
 /* Checks again that the caller is a user or an administrator, after a read index. */
 enum sr_api_error api_reidentify(struct sr_api *api, const struct sr_call *call);
 enum sr_api_error api_permits_root(struct sr_api *api, const struct sr_call *call);

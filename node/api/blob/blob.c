@@ -276,17 +276,9 @@ static int pack_read(const Strongroom__V1__BlobReadRequest *request, struct sr_v
     return SR_OK;
 }
 
-static int read_blob(struct sr_api *api, struct api_pending *pending, struct sr_view *view,
-                     struct api_batch *batch)
+static int step_read(struct api_pending *pending, struct sr_view *view, struct api_batch *batch)
 {
-    const ProtobufCMessage *request = api_unpack_request(api, pending->call);
-    api_access_refresh(api);
-    enum sr_api_error error = request == NULL ? SR_API_TOO_MANY_REQUESTS
-                                              : api_permits_request(api, pending->call, request);
-    int status = error == SR_API_NONE
-                     ? pack_read((const void *)request, view, &read_of(pending)->body, batch)
-                     : sr_reject(&batch->err, error);
-    sr_arena_reset(&api->arena);
+    int status = pack_read(batch->input, view, &read_of(pending)->body, batch);
     read_of(pending)->header_revision = sr_view_revision(view);
     return status;
 }
@@ -305,8 +297,11 @@ static void reset_read(struct api_pending *pending)
 
 static void handle_read(struct sr_api *api, struct sr_call *call, ProtobufCMessage *message)
 {
-    static const struct api_pending_ops ops = {
-        .source = API_FROM_CLUSTER, .read = read_blob, .finish = finish_read, .reset = reset_read};
+    static const struct api_pending_ops ops = {.source = API_FROM_CLUSTER,
+                                               .read = api_authorize_batch,
+                                               .step = step_read,
+                                               .finish = finish_read,
+                                               .reset = reset_read};
     const Strongroom__V1__BlobReadRequest *request = (const void *)message;
     if (request->key.len == 0 || request->offset < 0 || request->limit < 0 ||
         request->revision < 0) {
@@ -320,6 +315,7 @@ static void handle_read(struct sr_api *api, struct sr_call *call, ProtobufCMessa
     }
     api_count_subject_of(call, sr_bytes_from(request->key)); /* the response has no key */
     *read_of(pending) = (struct blob_read){0};
+    pending->read_size = request->limit > 0 ? API_READ_BULK : API_READ_GET;
     if (request->serializable || call->is_recorded) {
         api_schedule_read(api, pending);
     } else {

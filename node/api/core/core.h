@@ -31,6 +31,7 @@
 #include "storage/mvcc/view.h"
 #include "storage/state/policy/policy_state.h"
 
+struct sr_access;
 struct sr_api;
 struct api_pending;
 struct api_stream;
@@ -160,10 +161,27 @@ enum api_source {
     API_FROM_LOCAL,   /* a thread of this node (sr_result.is_local) */
 };
 
-/* The outcome of one batch of a read. */
+/* How many pages of the database a read can touch. That decides where it runs (read_threads.h). */
+enum api_read_size {
+    API_READ_GET,     /* those of one record */
+    API_READ_SCAN,    /* usually few, as in a list or a lookup */
+    API_READ_BULK,    /* many, as in a page of an export */
+    API_READ_ON_LOOP, /* any number, but it needs the state of the loop */
+};
+
+/* One batch of a read. */
 struct api_batch {
+    size_t work_max;        /* as for sr_range_step */
+    struct sr_arena *arena; /* it is reset after the batch */
+    /* NULL if the batch runs on the loop. Otherwise its thread's own cache of the permissions,
+     * which is NULL until a read has created it. */
+    struct sr_access **access;
+    const void *input; /* what `read` passes to `step`, such as the request in the arena */
+
+    /* The outcome. */
     size_t held_bytes; /* of the response so far */
     bool is_waiting;   /* with SR_AGAIN: continue after api_reads_resume, or at the next tick */
+    bool needs_loop;   /* with SR_AGAIN: the further batches are API_READ_ON_LOOP */
     struct sr_err err; /* why the read has failed, or is rejected (proto/rejection.h) */
 };
 
@@ -177,17 +195,21 @@ struct api_pending_ops {
     void (*resume)(struct sr_api *api, struct api_pending *pending, struct sr_result *result);
     void (*destroy)(struct api_pending *pending); /* optional: frees what the state holds */
 
-    /* Reads only. Authorizes and reads one batch; SR_AGAIN if there is more. */
+    /* Reads only. Authorizes one batch. Without `step`, it also reads that, and returns SR_AGAIN if
+     * there is more. */
     int (*read)(struct sr_api *api, struct api_pending *pending, struct sr_view *view,
                 struct api_batch *batch);
+    /* Optional: reads the batch after `read` has returned SR_OK; SR_AGAIN if there is more. It may
+     * run on a read thread, and the call may end meanwhile. So it may use only the state of
+     * @pending and its other arguments. The state then outlives the call until the step has
+     * returned. */
+    int (*step)(struct api_pending *pending, struct sr_view *view, struct api_batch *batch);
     /* Drops the pending call, and responds, after the last batch. */
     void (*finish)(struct sr_api *api, struct api_pending *pending, uint64_t term);
     /* Discards what was read, but keeps the request. A read that must wait for memory or for its
      * turn starts over, so that it holds no memory meanwhile. This also runs before destroy, if the
      * read has started. */
     void (*reset)(struct api_pending *pending);
-    /* Optional: returns the request, so that its pages can be prefetched. */
-    const Etcdserverpb__RangeRequest *(*range_request)(struct api_pending *pending);
 };
 
 /* A suspended call. The low bits of its sequence number are its slot, and the others count the uses
@@ -212,11 +234,15 @@ struct api_pending {
     unsigned tries; /* sr_api.tries when it was suspended */
     /* Further results are dropped, so that a forged one cannot resume the call twice. */
     bool has_result;
-    bool is_reading; /* counted in api_identity.running_count */
-    bool is_write;   /* counted in sr_api.write_count */
+    bool is_reading;   /* a batch has begun, so ops->reset is due */
+    bool is_long;      /* counted in api_identity.running_count */
+    bool is_on_thread; /* a read thread has its state, so the slot stays even without a call */
+    bool is_write;     /* counted in sr_api.write_count */
     /* For the hooks: it was proposed while authentication was disabled. If that is enabled before
      * the command is applied, a rejection for a missing user is retried. */
     bool is_anonymous;
+    /* Of the next batch of a read with ops->step. The service sets it; the default is SCAN. */
+    enum api_read_size read_size;
     uint64_t tag;                          /* for the service */
     _Alignas(uint64_t) uint8_t state[272]; /* likewise; inline, so that a get allocates nothing */
     struct sr_wait_mark mark;              /* the consensus loop writes it */
@@ -304,7 +330,8 @@ struct api_stream_kind {
     void (*tick)(struct sr_api *api, struct api_stream *stream, uint64_t now_ns); /* about 10 Hz */
     void (*poll)(struct sr_api *api,
                  struct api_stream *stream); /* on wakeup, and in place of tick */
-    /* Authorizes and reads one batch. Runs for each identity's first SR_LONG_READS_MAX readers. */
+    /* Authorizes and reads one batch, or schedules a pending read for that. Runs for each
+     * identity's first SR_LONG_READS_MAX readers, except while they have such a read. */
     void (*read)(struct sr_api *api, struct api_stream *stream, struct sr_view *view,
                  uint64_t term);
     void (*free)(struct sr_api *api, struct api_stream *stream);
@@ -388,10 +415,13 @@ struct sr_api {
     struct sr_list running; /* long reads in progress */
     struct sr_list paused;  /* such reads that wait for the next tick, or for another thread */
     struct sr_list stalled; /* api_identity.stalled_link */
+    /* The reads that wait for an idle read thread. */
+    struct sr_list cold_gets;
+    struct sr_list cold_scans;
     /* Memory for responses has run out since the last tick. Stalled reads then wait for the next
      * one, or the loop would spin on them. */
     bool responses_full;
-    struct api_prefetcher *prefetcher; /* may be NULL */
+    struct api_read_threads *read_threads; /* may be NULL */
 
     /* What this loop has of each identity's share of the node (shares.h). */
     struct sr_hashmap identities;
@@ -463,6 +493,8 @@ bool api_is_caught_up(struct sr_api *api, struct sr_call *call);
 /* Unpacks the request of @call into sr_api.arena, which the caller resets. NULL: out of memory. A
  * resumed call needs this, because only its packed request was kept. */
 ProtobufCMessage *api_unpack_request(struct sr_api *api, const struct sr_call *call);
+/* The same into @arena. */
+ProtobufCMessage *api_unpack_request_into(struct sr_arena *arena, const struct sr_call *call);
 
 /* ---- Node state (admission.c) ---- */
 

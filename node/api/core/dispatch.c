@@ -205,10 +205,15 @@ bool api_dispatch_message(void *arg, struct sr_call *call)
 }
 
 /* The pipeline has already found the method and unpacked these bytes, so neither can be invalid. */
+ProtobufCMessage *api_unpack_request_into(struct sr_arena *arena, const struct sr_call *call)
+{
+    return sr_message_unpack(sr_method_find(call->path)->request, arena, call->message.data,
+                             call->message.size, NULL);
+}
+
 ProtobufCMessage *api_unpack_request(struct sr_api *api, const struct sr_call *call)
 {
-    return sr_message_unpack(sr_method_find(call->path)->request, &api->arena, call->message.data,
-                             call->message.size, NULL);
+    return api_unpack_request_into(&api->arena, call);
 }
 
 void api_call_cancel(struct sr_api *api, struct sr_call *call)

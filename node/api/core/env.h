@@ -86,9 +86,9 @@ struct sr_api_env {
     /* As sr_peers_version. Optional. It gets a member's software version for the status of the
      * members, in SR_VERSION_BYTES at @ret. */
     void (*version)(void *arg, uint64_t member, char *ret);
-    /* Whether other threads may load the pages of gets, so that a disk read does not block a loop
-     * (prefetch.h). A node sets it, and the simulator does not. */
-    bool prefetches;
+    /* Whether reads may run on other threads, so that the disk does not block a loop
+     * (read_threads.h). A node sets it, and the simulator does not. */
+    bool has_read_threads;
     /* The counters to which the watches of all loops add. */
     struct sr_watch_metrics *watch_metrics;
     /* How often an idle watcher gets the current revision, if it has requested that. It can then

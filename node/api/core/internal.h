@@ -36,6 +36,9 @@ void api_pending_close(struct sr_api *api);
  * reads. If reads kept their memory while they wait, they could fill the budget, and none would
  * finish. */
 void api_pending_restart(struct api_pending *pending);
+/* Takes @pending back from its read thread. False: its call has ended meanwhile, and it is freed.
+ */
+bool api_pending_reclaim(struct sr_api *api, struct api_pending *pending);
 /* Frees the slot of a canceled call, if @sequence has one. Call it when the result arrives. The
  * slot is kept until then, so that canceling a write does not evade the limit on writes in
  * progress. */
@@ -53,9 +56,11 @@ void api_reads_poll(struct sr_api *api);
 /* Lets the reads that wait for memory or time try again. They wait for a tick, because the loop
  * would spin if it retried them in every iteration. */
 void api_reads_tick(struct sr_api *api);
-/* Schedules the reads whose pages another thread has loaded from the disk. Call it on each wakeup,
- * because such reads are in no queue of the loop, and do not time out. */
-void api_reads_resume_prefetched(struct sr_api *api);
+/* Schedules a poll if a read thread has finished a batch. Call it on each wakeup, because such
+ * reads are in no queue of the loop, and do not time out. */
+void api_reads_wake(struct sr_api *api);
+/* Waits for the read threads, and ends them. Their results are discarded. */
+void api_reads_join(struct sr_api *api);
 
 /* Returns the mark for a request to consensus, or NULL if it is not timed. @pending may be NULL. */
 static inline struct sr_wait_mark *api_timing_mark(const struct sr_api *api,

@@ -15,7 +15,7 @@
  */
 #include "base/clock.h"
 #include "node/api/core/internal.h"
-#include "node/api/core/prefetch.h"
+#include "node/api/core/read_threads.h"
 #include "node/api/core/shares.h"
 #include "node/api/core/slow_log.h"
 #include "storage/encryption/aead.h"
@@ -196,12 +196,12 @@ static void on_tick(void *arg, uint64_t now_ns)
     poll_services(api);
 }
 
-/* A wakeup carries no message, so each possible cause is checked: a prefetched get, data for a
- * stream, this loop's turn to run delayed calls, or an event of a service. */
+/* A wakeup carries no message, so each possible cause is checked: a batch of a read thread, data
+ * for a stream, this loop's turn to run delayed calls, or an event of a service. */
 static void on_wake(void *arg)
 {
     struct sr_api *api = arg;
-    api_reads_resume_prefetched(api);
+    api_reads_wake(api);
     api_streams_poll(api);
     api_pacing_poll(api, api_dispatch);
     for (const struct api_service *const *at = api->services; *at != NULL; at++) {
@@ -324,14 +324,15 @@ struct sr_api *api_open(const struct sr_api_env *env, uint64_t origin, struct sr
     struct sr_list *lists[] = {
         &api->unused,      &api->waiting,           &api->reading, &api->ready,   &api->running,
         &api->stalled,     &api->streams,           &api->pollers, &api->readers, &api->workers,
-        &api->subrequests, &api->ready_subrequests, &api->writes,  &api->paused,  &api->delayed};
+        &api->subrequests, &api->ready_subrequests, &api->writes,  &api->paused,  &api->delayed,
+        &api->cold_gets,   &api->cold_scans};
     for (size_t i = 0; i < sizeof(lists) / sizeof(lists[0]); i++) {
         sr_list_init(lists[i]);
     }
     sr_arena_init(&api->arena, (size_t)SR_UNPACK_BYTES_MAX);
     /* No loop has this origin, so the results of its commands are discarded. */
     sr_random_bytes(&api->async_origin, sizeof(api->async_origin));
-    api->prefetcher = env->prefetches ? api_prefetcher_new(env->store, mailbox) : NULL;
+    api->read_threads = env->has_read_threads ? api_read_threads_new(mailbox) : NULL;
     refresh_role(api);
     api_header_init(api);
     index_methods(api);
@@ -342,14 +343,13 @@ struct sr_api *api_open(const struct sr_api_env *env, uint64_t origin, struct sr
     return api;
 }
 
-/* Other loops, workers, and the prefetcher all wake this loop's mailbox, so this must run before
+/* Other loops, workers, and read threads all wake this loop's mailbox, so this must run before
  * that is freed. It can be repeated. */
 void api_join_threads(struct sr_api *api)
 {
     api_pacing_stop(api);
     api_workers_reap(api, true);
-    api_prefetcher_free(api->prefetcher);
-    api->prefetcher = NULL;
+    api_reads_join(api);
     for (const struct api_service *const *at = api->services; *at != NULL; at++) {
         if ((*at)->join != NULL) {
             (*at)->join(api);

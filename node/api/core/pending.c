@@ -5,13 +5,15 @@
  *
  * A call can be canceled or time out first, so a result cannot carry a pointer to it. It carries a
  * sequence number, whose low bits select a slot, and whose other bits count the uses of that slot.
- * A late result therefore matches nothing. A slot is in one of three states:
+ * A late result therefore matches nothing. A slot is in one of four states:
  *
  *   - Free: it has no identity, and is in api->unused. The one that has been free the longest is
  *     used next.
  *   - Pending: it has a call, and is in api->waiting, or in api->reading once a read is scheduled.
  *   - Canceled: it has an identity but no call, and stays in api->waiting until its command has a
  *     result, or until the timeout.
+ *   - Abandoned: likewise, but it is in no list, and stays until a read thread has finished with
+ * it.
  *
  * The identity is the caller's user or certificate, whose share of the node limits its calls in
  * progress. Slots are allocated in blocks and never move, because calls and lists point to them.
@@ -37,6 +39,9 @@ void api_pending_restart(struct api_pending *pending)
     if (pending->is_reading) {
         pending->is_reading = false;
         pending->ops->reset(pending);
+    }
+    if (pending->is_long) {
+        pending->is_long = false;
         sr_check(pending->identity->running_count > 0);
         pending->identity->running_count--;
     }
@@ -146,6 +151,7 @@ struct api_pending *api_pending_add(struct sr_api *api, struct sr_call *call,
     pending->tries = api->tries;
     pending->has_result = false;
     pending->read_index_ms = 0;
+    pending->read_size = API_READ_SCAN;
     uint64_t now_ns = sr_clock_monotonic_ns();
     sr_call_enter(call, SR_STAGE_QUEUE, now_ns);
     pending->expires_ns = now_ns + (uint64_t)api->env->request_timeout_ms * UINT64_C(1000000);
@@ -177,9 +183,28 @@ struct api_pending *api_pending_find(struct sr_api *api, uint64_t sequence)
 void api_pending_settle(struct sr_api *api, uint64_t sequence)
 {
     struct api_pending *pending = find_slot(api, sequence);
-    if (pending != NULL && pending->call == NULL) {
+    if (pending != NULL && pending->call == NULL && !pending->is_on_thread) {
         free_slot(api, pending);
     }
+}
+
+static void destroy_state(struct api_pending *pending)
+{
+    api_pending_restart(pending);
+    if (pending->ops->destroy != NULL) {
+        pending->ops->destroy(pending);
+    }
+}
+
+bool api_pending_reclaim(struct sr_api *api, struct api_pending *pending)
+{
+    pending->is_on_thread = false;
+    if (pending->call != NULL) {
+        return true;
+    }
+    destroy_state(pending);
+    free_slot(api, pending);
+    return false;
 }
 
 struct sr_call *api_pending_drop(struct sr_api *api, struct api_pending *pending)
@@ -187,10 +212,13 @@ struct sr_call *api_pending_drop(struct sr_api *api, struct api_pending *pending
     struct sr_call *call = pending->call;
     sr_check(call != NULL);
     api_timing_end_wait(api, pending, NULL);
-    api_pending_restart(pending);
-    if (pending->ops->destroy != NULL) {
-        pending->ops->destroy(pending);
+    if (pending->is_on_thread) { /* api_pending_reclaim does the rest */
+        call->state = NULL;
+        pending->call = NULL;
+        sr_list_remove(&pending->age);
+        return call;
     }
+    destroy_state(pending);
     /* Even a slot that is kept below leaves api->writes, because the check for overload reads the
      * call of the oldest write there. */
     api->write_count -= pending->is_write;

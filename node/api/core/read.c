@@ -1,15 +1,17 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Schedules the reads of one client loop. They run on the loop itself, so they are split into
- * batches, or one large range would block all of its connections.
+ * Schedules the reads of one client loop. They are split into batches, or one large range would
+ * block all of its connections, or a read thread (read_threads.h). The loop itself reads only gets,
+ * and the start of a scan, and only while those find their pages cached.
  *
  * A linearizable read first waits for a read index, which confirms that this node has applied all
  * that was committed before the call. Each iteration then opens one view, a consistent state of the
  * store, for all ready reads. That view is newer than every read index received so far.
  *
- * Unless a thread is prefetching its pages, a scheduled read is in one of four lists: ready (not
- * started), running, paused (its identity, the caller's user or certificate, has used too much
- * time, or it waits for another thread), or stalled (it must start over).
+ * Unless a read thread has it, a scheduled read is in one of these lists: ready (not started),
+ * running, cold (it waits for an idle read thread), paused (its identity, the caller's user or
+ * certificate, has used too much time, or it waits for another thread), or stalled (it must start
+ * over).
  *
  * A long read continues in later iterations, each time in a new view, but at the revision of its
  * first batch. An iteration has a budget of POLL_BUDGET_NS: new reads get the first half, and long
@@ -25,7 +27,7 @@
 #include "base/clock.h"
 #include "base/log.h"
 #include "node/api/core/internal.h"
-#include "node/api/core/prefetch.h"
+#include "node/api/core/read_threads.h"
 #include "node/api/core/shares.h"
 #include "proto/budgets.h"
 #include "proto/rejection.h"
@@ -33,6 +35,9 @@
 
 /* How long the loop reads before it polls its sockets again. */
 #define POLL_BUDGET_NS UINT64_C(4000000)
+/* The loop reads this much of a scan, and a thread reads the rest. It is enough for a list of a
+ * hundred records, and bounds the disk reads with which the loop finds that pages are uncached. */
+#define START_WORK (SR_READ_BATCH_KEYS / 4)
 
 void api_schedule_poll(struct sr_api *api)
 {
@@ -119,34 +124,9 @@ void api_schedule_read(struct sr_api *api, struct api_pending *pending)
         api_pending_fail(api, pending, SR_API_TOO_MANY_REQUESTS);
         return;
     }
-    /* While pages are uncached, a thread first loads those of a get, and on_prefetched queues
-     * it. */
-    if (api->prefetcher != NULL && pending->ops->range_request != NULL &&
-        api_prefetcher_start(api->prefetcher, pending->ops->range_request(pending),
-                             pending->sequence)) {
-        sr_call_enter(pending->call, SR_STAGE_READ, sr_clock_monotonic_ns());
-        return;
-    }
     sr_list_append(&api->ready, &pending->link);
     if (!has_result) {
         api_schedule_poll(api);
-    }
-}
-
-static void on_prefetched(void *arg, uint64_t sequence)
-{
-    struct sr_api *api = arg;
-    struct api_pending *pending = api_pending_find(api, sequence);
-    if (pending != NULL) { /* otherwise the call was canceled */
-        sr_list_append(&api->ready, &pending->link);
-        api_schedule_poll(api);
-    }
-}
-
-void api_reads_resume_prefetched(struct sr_api *api)
-{
-    if (api->prefetcher != NULL) {
-        api_prefetcher_poll(api->prefetcher, on_prefetched, api);
     }
 }
 
@@ -193,16 +173,34 @@ static void stall_read(struct sr_api *api, struct api_pending *pending, enum sr_
     }
 }
 
-static void read_batch(struct sr_api *api, struct api_pending *pending, struct sr_view *view,
-                       uint64_t term)
+/* Gives @pending one of its identity's places for long reads. False: it has none. */
+static bool make_long(struct api_pending *pending)
 {
-    pending->identity->running_count += !pending->is_reading;
-    pending->is_reading = true;
-    struct api_batch batch = {0};
-    int status = pending->ops->read(api, pending, view, &batch);
-    size_t held = batch.held_bytes;
+    if (!pending->is_long && pending->identity->running_count < SR_LONG_READS_MAX) {
+        pending->is_long = true;
+        pending->identity->running_count++;
+    }
+    return pending->is_long;
+}
+
+static void fail_batch(struct sr_api *api, struct api_pending *pending, const struct sr_err *err)
+{
+    struct sr_call *call = api_pending_drop(api, pending);
+    if (call->stream != NULL) {
+        api_stream_fail_read(api, call->stream, err);
+    } else {
+        api_fail_read(api, call, err);
+    }
+}
+
+/* Continues @pending after @batch, which has returned @status. */
+static void conclude_batch(struct sr_api *api, struct api_pending *pending, int status,
+                           const struct api_batch *batch, uint64_t term)
+{
+    size_t held = batch->held_bytes;
+    pending->read_size = batch->needs_loop ? API_READ_ON_LOOP : pending->read_size;
     if (status != SR_OK && status != SR_AGAIN) {
-        api_fail_read(api, api_pending_drop(api, pending), &batch.err);
+        fail_batch(api, pending, &batch->err);
     } else if (held > sr_budget(SR_BUDGET_RESPONSES)) { /* it would stall forever */
         api_pending_fail(api, pending, SR_API_RESPONSE_TOO_LARGE);
     } else if (held > API_COPIED_BYTES_MAX && !sr_call_reserve(pending->call, held)) {
@@ -213,18 +211,17 @@ static void read_batch(struct sr_api *api, struct api_pending *pending, struct s
         stall_read(api, pending, exceeds_share ? SR_STAGE_SHARE : SR_STAGE_QUEUE);
     } else if (status == SR_OK) {
         pending->ops->finish(api, pending, term);
-    } else if (pending->identity->running_count <= SR_LONG_READS_MAX) {
-        /* Only its first batch shows that a read is long, so the limit is checked afterward. Short
-         * reads never wait for it. */
-        sr_list_append(batch.is_waiting ? &api->paused : &api->running, &pending->link);
+    } else if (batch->work_max < SR_READ_BATCH_KEYS || make_long(pending)) {
+        /* Only its first full batch shows that a read is long, so the limit is checked afterward.
+         * Short reads never wait for it. */
+        sr_list_append(batch->is_waiting ? &api->paused : &api->running, &pending->link);
     } else {
         stall_read(api, pending, SR_STAGE_SHARE);
     }
 }
 
-/* Reads one batch for the first call in @list, unless its identity must wait. */
-static void read_first(struct sr_api *api, struct sr_list *list, struct sr_view *view,
-                       uint64_t term)
+/* Takes the first read from @list, and returns it, unless its identity must wait. */
+static struct api_pending *take_first(struct sr_api *api, struct sr_list *list)
 {
     sr_check(!sr_list_is_empty(list));
     struct api_pending *pending = sr_container(list->next, struct api_pending, link);
@@ -232,8 +229,9 @@ static void read_first(struct sr_api *api, struct sr_list *list, struct sr_view 
     api_work_for(api, pending->identity);
     if (!api_exceeds(pending->identity, SR_RESOURCE_LOOP_TIME)) {
         sr_call_enter(pending->call, SR_STAGE_READ, api->payer_since_ns);
-        read_batch(api, pending, view, term);
-    } else if (pending->is_reading) {
+        return pending;
+    }
+    if (pending->is_reading) {
         /* The read keeps its progress. If it started over whenever its identity ran out of time, it
          * might never finish. */
         sr_list_append(&api->paused, &pending->link);
@@ -241,7 +239,138 @@ static void read_first(struct sr_api *api, struct sr_list *list, struct sr_view 
     } else {
         stall_read(api, pending, SR_STAGE_SHARE);
     }
+    return NULL;
 }
+
+/* A scan that needs a further batch has turned out to be large. */
+static enum api_read_size size_of(const struct api_pending *pending)
+{
+    return pending->ops->step == NULL                                   ? API_READ_ON_LOOP
+           : pending->is_reading && pending->read_size == API_READ_SCAN ? API_READ_BULK
+                                                                        : pending->read_size;
+}
+
+/* Reads one batch for the first call in @list, or queues that for a thread. */
+static void read_first(struct sr_api *api, struct sr_list *list, struct sr_view *view,
+                       uint64_t term)
+{
+    struct api_pending *pending = take_first(api, list);
+    if (pending == NULL) {
+        return;
+    }
+    enum api_read_size size = size_of(pending);
+    bool has_threads = api->read_threads != NULL;
+    if (has_threads && api_read_threads_want(api->read_threads, size)) {
+        sr_list_append(size == API_READ_GET ? &api->cold_gets : &api->cold_scans, &pending->link);
+        return;
+    }
+    struct api_batch batch = {.work_max = has_threads && size == API_READ_SCAN ? START_WORK
+                                                                               : SR_READ_BATCH_KEYS,
+                              .arena = &api->arena};
+    pending->is_reading = true;
+    int status = pending->ops->read(api, pending, view, &batch);
+    if (status == SR_OK && pending->ops->step != NULL) {
+        status = pending->ops->step(pending, view, &batch);
+    }
+    sr_arena_reset(batch.arena);
+    conclude_batch(api, pending, status, &batch, term);
+}
+
+/* ---- Read threads ---- */
+
+/* Returns NULL if the reads must wait, or have failed. */
+static struct sr_view *open_view(struct sr_api *api)
+{
+    struct sr_view *view = NULL;
+    struct sr_err err = {0};
+    int status = sr_view_open(api->env->store, &view, &err);
+    /* With SR_LIMIT, all views are in use, and the next tick tries again. Any other error means
+     * that the store has failed for good. It applies nothing more, so the calls that wait for a
+     * result fail too. */
+    if (status != SR_OK && status != SR_LIMIT) {
+        sr_log(SR_LOG_ERROR, "api", "read failed", "reason=\"%s\"", err.text);
+        api_pending_fail_all(api, SR_API_STORE_FAILED);
+    }
+    return status == SR_OK ? view : NULL;
+}
+
+/* Authorizes the first read of @list, and starts @job for it. The view is opened first, as for a
+ * batch on the loop. Otherwise it could show a write that has followed a revocation. False: there
+ * is no view. */
+static bool start_first(struct sr_api *api, struct sr_list *list, struct api_read_job *job)
+{
+    SR_AUTO_PTR(sr_view_close) struct sr_view *view = open_view(api);
+    if (view == NULL) {
+        return false;
+    }
+    struct api_pending *pending = take_first(api, list);
+    if (pending == NULL) {
+        return true;
+    }
+    job->size = size_of(pending);
+    pending->is_reading = true;
+    if (pending->ops->read(api, pending, view, &job->batch) != SR_OK) {
+        sr_arena_reset(job->batch.arena);
+        fail_batch(api, pending, &job->batch.err);
+        return true;
+    }
+    pending->is_on_thread = true;
+    job->pending = pending;
+    job->view = SR_TAKE(view);
+    api_read_job_start(job);
+    return true;
+}
+
+/* Hands the reads of @list to threads, while there are idle ones for @size. */
+static void start_cold(struct sr_api *api, struct sr_list *list, enum api_read_size size)
+{
+    bool has_view = true;
+    while (has_view && !sr_list_is_empty(list)) {
+        struct api_read_job *job = api_read_threads_idle(api->read_threads, size);
+        if (job == NULL) {
+            return;
+        }
+        has_view = start_first(api, list, job);
+        api_work_for(api, NULL);
+    }
+}
+
+static void conclude_jobs(struct sr_api *api)
+{
+    struct api_read_job *job = NULL;
+    while ((job = api_read_threads_take(api->read_threads)) != NULL) {
+        struct api_identity *identity = job->pending->identity;
+        /* The threads take their time from the same processors as the loops. A canceled batch
+         * counts too, or canceling would evade the share. */
+        sr_share_charge(identity->share, SR_RESOURCE_LOOP_TIME, (int64_t)job->cpu_ns);
+        if (api_pending_reclaim(api, job->pending)) {
+            struct sr_consensus_info info;
+            sr_consensus_info(api->env->consensus, &info);
+            api_work_for(api, identity);
+            conclude_batch(api, job->pending, job->status, &job->batch, info.term);
+            api_work_for(api, NULL);
+        }
+    }
+}
+
+void api_reads_wake(struct sr_api *api)
+{
+    if (api->read_threads != NULL && api_read_threads_have_finished(api->read_threads)) {
+        api_schedule_poll(api);
+    }
+}
+
+static void discard_job(struct api_read_job *job)
+{
+    (void)api_pending_reclaim(job->pending->identity->api, job->pending);
+}
+
+void api_reads_join(struct sr_api *api)
+{
+    api_read_threads_free(SR_TAKE(api->read_threads), discard_job);
+}
+
+/* ---- Iterations ---- */
 
 static size_t length_of(const struct sr_list *list)
 {
@@ -250,6 +379,29 @@ static size_t length_of(const struct sr_list *list)
         length++;
     }
     return length;
+}
+
+static bool has_pending_read(const struct api_stream *stream)
+{
+    const struct api_pending *pending = stream->call->state;
+    return pending != NULL && pending->ops->read != NULL;
+}
+
+/* Whether read_streams would do anything. The loop must not spin on a stream that has a pending
+ * read, or on those that wait for their turn behind such streams. */
+static bool has_ready_stream(const struct sr_api *api)
+{
+    for (struct sr_list *at = api->readers.next; at != &api->readers; at = at->next) {
+        sr_container(at, struct api_stream, reader_link)->call->identity->stream_reads = 0;
+    }
+    for (struct sr_list *at = api->readers.next; at != &api->readers; at = at->next) {
+        const struct api_stream *stream = sr_container(at, struct api_stream, reader_link);
+        if (!has_pending_read(stream) && stream->call->identity->stream_reads < SR_LONG_READS_MAX) {
+            return true;
+        }
+        stream->call->identity->stream_reads++;
+    }
+    return false;
 }
 
 /* Reads one batch for the first SR_LONG_READS_MAX streams of each identity. The clock is not
@@ -265,8 +417,10 @@ static void read_streams(struct sr_api *api, struct sr_view *view, uint64_t term
         struct api_identity *identity = stream->call->identity;
         /* The stream can leave the list, or be freed, below. */
         at = at->next;
-        if (api_exceeds(identity, SR_RESOURCE_LOOP_TIME) ||
-            api_exceeds(identity, SR_RESOURCE_RESPONSES)) {
+        if (has_pending_read(stream)) {
+            identity->stream_reads++;
+        } else if (api_exceeds(identity, SR_RESOURCE_LOOP_TIME) ||
+                   api_exceeds(identity, SR_RESOURCE_RESPONSES)) {
             sr_list_remove(&stream->reader_link); /* until its next poll */
             sr_call_enter(stream->call, SR_STAGE_SHARE, sr_clock_monotonic_ns());
         } else if (identity->stream_reads++ < SR_LONG_READS_MAX) {
@@ -319,8 +473,9 @@ static void restart_stalled(struct sr_api *api)
     for (struct sr_list *at = api->stalled.next; at != &api->stalled && !api->responses_full;) {
         struct api_identity *identity = sr_container(at, struct api_identity, stalled_link);
         at = at->next;
-        size_t count = api_must_pause(identity) ? SR_LONG_READS_MAX : identity->running_count;
-        for (; count < SR_LONG_READS_MAX && !sr_list_is_empty(&identity->stalled); count++) {
+        /* Each gets its place now. A thread may take many iterations for its first batch. */
+        while (!api_must_pause(identity) && !sr_list_is_empty(&identity->stalled) &&
+               make_long(sr_container(identity->stalled.next, struct api_pending, link))) {
             move_first(&identity->stalled, &api->ready);
         }
         if (sr_list_is_empty(&identity->stalled)) {
@@ -353,34 +508,37 @@ void api_reads_resume(struct sr_api *api)
 static bool has_ready(const struct sr_api *api)
 {
     return !sr_list_is_empty(&api->ready) || !sr_list_is_empty(&api->running) ||
-           (!sr_list_is_empty(&api->readers) && !api->responses_full);
+           (!api->responses_full && has_ready_stream(api));
+}
+
+/* Runs the batches that are ready. False: there is no view for them. */
+static bool read_ready(struct sr_api *api)
+{
+    struct sr_view *view = open_view(api);
+    if (view == NULL) {
+        return false;
+    }
+    read_with(api, view);
+    sr_view_close(view);
+    if (api->read_threads != NULL) {
+        /* If these reads have waited for the disk, later ones run on threads. */
+        api_read_threads_check_faults(api->read_threads);
+    }
+    return true;
 }
 
 void api_reads_poll(struct sr_api *api)
 {
+    if (api->read_threads != NULL) {
+        conclude_jobs(api);
+    }
     restart_stalled(api);
-    if (!has_ready(api)) {
+    if (has_ready(api) && !read_ready(api)) {
         return;
     }
-    struct sr_view *view = NULL;
-    struct sr_err err = {0};
-    int status = sr_view_open(api->env->store, &view, &err);
-    if (status == SR_LIMIT) {
-        return; /* all views are in use: the next tick tries again */
-    }
-    if (status != SR_OK) {
-        /* Any other error means that the store has failed for good. It applies nothing more, so the
-         * calls that wait for a result fail too. */
-        sr_log(SR_LOG_ERROR, "api", "read failed", "reason=\"%s\"", err.text);
-        api_pending_fail_all(api, SR_API_STORE_FAILED);
-        return;
-    }
-    read_with(api, view);
-    sr_view_close(view);
-    if (api->prefetcher != NULL) {
-        /* If these reads have waited for the disk, later gets are prefetched. The check is a system
-         * call, so it is made once for all of them. */
-        api_prefetcher_check_faults(api->prefetcher);
+    if (api->read_threads != NULL) {
+        start_cold(api, &api->cold_gets, API_READ_GET);
+        start_cold(api, &api->cold_scans, API_READ_BULK);
     }
     /* Reads have finished, and their successors should not wait for the next tick. */
     restart_stalled(api);

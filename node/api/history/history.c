@@ -21,6 +21,8 @@
 #include "storage/state/history/time_search.h"
 #include "storage/state/history/versions.h"
 
+#define SMALL_PAGE_MAX 100 /* versions */
+
 static void start_read(struct sr_api *api, struct api_pending *pending, bool is_serializable)
 {
     /* The audit event of a recorded call is as good as a read index. */
@@ -45,14 +47,19 @@ static struct time_read *time_read_of(struct api_pending *pending)
     return API_PENDING_STATE(pending, struct time_read);
 }
 
-static int read_time(struct sr_api *api, struct api_pending *pending, struct sr_view *view,
-                     struct api_batch *batch)
+static int authorize_time(struct sr_api *api, struct api_pending *pending, struct sr_view *view,
+                          struct api_batch *batch)
 {
-    SR_TRY(sr_reject(&batch->err, api_reidentify(api, pending->call)));
+    (void)view;
+    return sr_reject(&batch->err, api_reidentify(api, pending->call));
+}
+
+static int step_time(struct api_pending *pending, struct sr_view *view, struct api_batch *batch)
+{
     struct time_read *read = time_read_of(pending);
     SR_AUTO(sr_retention_close) struct sr_retention retention = sr_view_retention(view);
     read->search.includes_retained = sr_retains_any(retention);
-    int status = sr_time_search_step(&read->search, view, SR_READ_BATCH_KEYS, &batch->err);
+    int status = sr_time_search_step(&read->search, view, batch->work_max, &batch->err);
 
     read->header_revision = sr_view_revision(view);
     read->may_precede_takeover = sr_time_may_precede_takeover(view, read->search.revision);
@@ -92,8 +99,11 @@ static void reset_time(struct api_pending *pending)
 
 static void handle_revision_at(struct sr_api *api, struct sr_call *call, ProtobufCMessage *message)
 {
-    static const struct api_pending_ops ops = {
-        .source = API_FROM_CLUSTER, .read = read_time, .finish = finish_time, .reset = reset_time};
+    static const struct api_pending_ops ops = {.source = API_FROM_CLUSTER,
+                                               .read = authorize_time,
+                                               .step = step_time,
+                                               .finish = finish_time,
+                                               .reset = reset_time};
     struct api_pending *pending = api_suspend(api, call, &ops);
 
     if (pending != NULL) {
@@ -153,14 +163,9 @@ static void fail_at_fork(struct sr_call *call, int64_t fork_revision)
     sr_call_fail_with(call, failure);
 }
 
-/* @request is NULL if there was no memory to unpack it. */
-static int read_page(struct sr_api *api, struct api_pending *pending,
-                     const ProtobufCMessage *request, struct sr_view *view, struct sr_err *err)
+static int read_page(struct api_pending *pending, const ProtobufCMessage *request,
+                     struct sr_view *view, struct sr_err *err)
 {
-    if (request == NULL) {
-        return sr_reject(err, SR_API_TOO_MANY_REQUESTS);
-    }
-    SR_TRY(sr_reject(err, api_permits_request(api, pending->call, request)));
     if (request->descriptor == &strongroom__v1__export_request__descriptor) {
         return sr_export_page((const Strongroom__V1__ExportRequest *)request, view,
                               &list_read_of(pending)->body, err);
@@ -176,15 +181,10 @@ static int read_page(struct sr_api *api, struct api_pending *pending,
                             &list_read_of(pending)->body, err);
 }
 
-static int read_list(struct sr_api *api, struct api_pending *pending, struct sr_view *view,
-                     struct api_batch *batch)
+static int step_list(struct api_pending *pending, struct sr_view *view, struct api_batch *batch)
 {
     struct list_read *read = list_read_of(pending);
-    const ProtobufCMessage *request = api_unpack_request(api, pending->call);
-
-    api_access_refresh(api);
-    int status = read_page(api, pending, request, view, &batch->err);
-    sr_arena_reset(&api->arena);
+    int status = read_page(pending, batch->input, view, &batch->err);
     read->header_revision = sr_view_revision(view);
     batch->held_bytes = read->body.size;
     return status;
@@ -210,10 +210,13 @@ static void reset_list(struct api_pending *pending)
 }
 
 static void start_page(struct sr_api *api, struct sr_call *call, ProtobufCBinaryData key,
-                       bool is_serializable)
+                       enum api_read_size size, bool is_serializable)
 {
-    static const struct api_pending_ops ops = {
-        .source = API_FROM_CLUSTER, .read = read_list, .finish = finish_list, .reset = reset_list};
+    static const struct api_pending_ops ops = {.source = API_FROM_CLUSTER,
+                                               .read = api_authorize_batch,
+                                               .step = step_list,
+                                               .finish = finish_list,
+                                               .reset = reset_list};
 
     if (key.len == 0) {
         sr_call_fail_api(call, SR_API_KEY_NOT_PROVIDED);
@@ -222,24 +225,30 @@ static void start_page(struct sr_api *api, struct sr_call *call, ProtobufCBinary
     struct api_pending *pending = api_suspend(api, call, &ops);
     if (pending != NULL) {
         *list_read_of(pending) = (struct list_read){0};
+        pending->read_size = size;
         start_read(api, pending, is_serializable);
     }
 }
 
 static void handle_list(struct sr_api *api, struct sr_call *call, ProtobufCMessage *message)
 {
-    start_page(api, call, ((Strongroom__V1__HistoryRequest *)message)->key, false);
+    const Strongroom__V1__HistoryRequest *request = (const void *)message;
+    /* A page is read in one batch. Bounds can make it pass any number of versions. */
+    bool is_small = request->range_end.len == 0 && request->limit <= SMALL_PAGE_MAX &&
+                    request->min_revision == 0 && request->max_revision == 0 &&
+                    request->min_time_ms == 0 && request->max_time_ms == 0;
+    start_page(api, call, request->key, is_small ? API_READ_SCAN : API_READ_BULK, false);
 }
 
 static void handle_export(struct sr_api *api, struct sr_call *call, ProtobufCMessage *message)
 {
     const Strongroom__V1__ExportRequest *request = (const Strongroom__V1__ExportRequest *)message;
-    start_page(api, call, request->key, request->serializable);
+    start_page(api, call, request->key, API_READ_BULK, request->serializable);
 }
 
 static void handle_changes(struct sr_api *api, struct sr_call *call, ProtobufCMessage *message)
 {
-    start_page(api, call, ((Strongroom__V1__ChangesRequest *)message)->key, false);
+    start_page(api, call, ((Strongroom__V1__ChangesRequest *)message)->key, API_READ_BULK, false);
 }
 
 /* Learners serve serializable reads. */

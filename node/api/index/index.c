@@ -36,8 +36,11 @@ struct lookup {
     uint64_t term;
 };
 
+/* What the step of one batch needs. It is in the arena of that batch. */
 struct reader {
-    struct sr_api *api;
+    struct sr_find_options options;
+    enum sr_api_error error;
+    struct sr_access *access; /* NULL: authentication is disabled */
     Strongroom__Caller caller;
 };
 
@@ -65,16 +68,39 @@ static void reset_find(struct api_pending *pending)
 static bool may_read(void *arg, struct sr_bytes key)
 {
     struct reader *reader = arg;
-    return !api_auth_is_enabled(reader->api) ||
-           sr_access_permits(api_access(reader->api), &reader->caller, SR_RIGHT_READ, key,
-                             (struct sr_bytes){0});
+    return reader->access == NULL || sr_access_permits(reader->access, &reader->caller,
+                                                       SR_RIGHT_READ, key, (struct sr_bytes){0});
 }
 
-/* Completes @options and @reader. No error depends on which records exist. */
-static enum sr_api_error admit(struct reader *reader, struct api_pending *pending,
-                               struct sr_view *view, struct sr_find_options *options)
+/* Gives @reader the permissions for @batch. A read thread needs its own copies of the cache and of
+ * the caller, because the loop can replace both at any time. False: there is no memory. */
+static bool lend_access(struct sr_api *api, struct reader *reader, struct api_batch *batch)
 {
-    struct sr_api *api = reader->api;
+    reader->access = api_auth_is_enabled(api) ? api_access(api) : NULL;
+    if (reader->access == NULL || batch->access == NULL) {
+        return true;
+    }
+    if (*batch->access == NULL) {
+        *batch->access = sr_access_new();
+    }
+    reader->access = *batch->access;
+    sr_access_refresh(reader->access, api->env->store);
+    SR_AUTO(sr_buf_wipe) struct sr_buf packed = {0};
+    sr_message_append(&packed, &reader->caller.base);
+    const Strongroom__Caller *copy = (const void *)sr_message_unpack(
+        &strongroom__caller__descriptor, batch->arena, packed.data, packed.size, NULL);
+    if (copy != NULL) {
+        reader->caller = *copy;
+    }
+    return copy != NULL;
+}
+
+/* Completes @reader. No error depends on which records exist. */
+static enum sr_api_error admit(struct sr_api *api, struct reader *reader,
+                               struct api_pending *pending, struct sr_view *view,
+                               struct api_batch *batch)
+{
+    struct sr_find_options *options = &reader->options;
     api_access_refresh(api);
     enum sr_api_error error =
         api->policy.version == 0 ? SR_API_POLICY_UNKNOWN
@@ -85,41 +111,55 @@ static enum sr_api_error admit(struct reader *reader, struct api_pending *pendin
                                  &options->index)) != SR_API_NONE) {
         return error;
     }
+    if (!lend_access(api, reader, batch)) {
+        return SR_API_TOO_MANY_REQUESTS;
+    }
     SR_AUTO(sr_buf_close) struct sr_buf end = {0};
     const struct sr_interval keys =
         sr_index_interval(options->index, sr_bytes_from(options->request->prefix), &end);
-    if (api_auth_is_enabled(api) &&
-        sr_access_needs_attribution(api_access(api), &reader->caller, keys.begin, keys.end)) {
+    if (reader->access != NULL &&
+        sr_access_needs_attribution(reader->access, &reader->caller, keys.begin, keys.end)) {
         return SR_API_ATTRIBUTION_REQUIRED;
     }
     /* Even without a result, the duration would show whether a person has a value. */
-    if (api_auth_is_enabled(api) &&
-        !sr_access_reads_any(api_access(api), &reader->caller, keys.begin, keys.end)) {
+    if (reader->access != NULL &&
+        !sr_access_reads_any(reader->access, &reader->caller, keys.begin, keys.end)) {
         return SR_API_PERMISSION_DENIED;
     }
     lookup_of(pending)->needs_entry |= api_audit_is_on(api) && api_audit_covers(api, &keys);
     return SR_API_NONE;
 }
 
-static int read_find(struct sr_api *api, struct api_pending *pending, struct sr_view *view,
-                     struct api_batch *batch)
+/* A rejection is left to the step, which ignores that of a prediction. */
+static int authorize_find(struct sr_api *api, struct api_pending *pending, struct sr_view *view,
+                          struct api_batch *batch)
+{
+    struct reader *reader = sr_arena_alloc(batch->arena, sizeof(*reader));
+    const void *request = api_unpack_request_into(batch->arena, pending->call);
+    if (reader == NULL || request == NULL) {
+        return sr_reject(&batch->err, SR_API_TOO_MANY_REQUESTS);
+    }
+    *reader = (struct reader){.options = {.request = request,
+                                          .permits = may_read,
+                                          .arg = reader,
+                                          .omits_body = lookup_of(pending)->is_prediction}};
+    reader->options.short_work = batch->work_max < SR_READ_BATCH_KEYS ? batch->work_max : 0;
+    reader->error = admit(api, reader, pending, view, batch);
+    batch->input = reader;
+    return SR_OK;
+}
+
+static int step_find(struct api_pending *pending, struct sr_view *view, struct api_batch *batch)
 {
     struct lookup *lookup = lookup_of(pending);
-    struct reader reader = {.api = api};
-    struct sr_find_options options = {.request =
-                                          (const void *)api_unpack_request(api, pending->call),
-                                      .permits = may_read,
-                                      .arg = &reader,
-                                      .omits_body = lookup->is_prediction};
-    enum sr_api_error error = options.request == NULL ? SR_API_TOO_MANY_REQUESTS
-                                                      : admit(&reader, pending, view, &options);
-    int status = error == SR_API_NONE && (lookup->needs_entry || !lookup->is_prediction)
-                     ? sr_find_step(&lookup->page, &options, view, &batch->err)
-                     : sr_reject(&batch->err, error);
-    sr_arena_reset(&api->arena);
+    const struct reader *reader = batch->input;
+    int status = reader->error == SR_API_NONE && (lookup->needs_entry || !lookup->is_prediction)
+                     ? sr_find_step(&lookup->page, &reader->options, view, &batch->err)
+                     : sr_reject(&batch->err, reader->error);
     lookup->revision = sr_view_revision(view);
     batch->held_bytes = lookup->page.body.size + lookup->page.keys.size;
-    if (lookup->is_prediction && (status == SR_COMMAND_REJECTED || status == SR_AGAIN)) {
+    bool is_long = status == SR_AGAIN && reader->options.short_work == 0;
+    if (lookup->is_prediction && (status == SR_COMMAND_REJECTED || is_long)) {
         lookup->needs_entry = false; /* the state may be stale, or a prediction costs too much */
         return SR_OK;
     }
@@ -186,7 +226,8 @@ static void finish_find(struct sr_api *api, struct api_pending *pending, uint64_
 static void finish_prediction(struct sr_api *api, struct api_pending *pending, uint64_t term)
 {
     static const struct api_pending_ops ops = {.source = API_FROM_CLUSTER,
-                                               .read = read_find,
+                                               .read = authorize_find,
+                                               .step = step_find,
                                                .finish = finish_find,
                                                .reset = reset_find,
                                                .destroy = destroy_find};
@@ -208,7 +249,8 @@ static void finish_prediction(struct sr_api *api, struct api_pending *pending, u
 static void handle_find(struct sr_api *api, struct sr_call *call, ProtobufCMessage *message)
 {
     static const struct api_pending_ops ops = {.source = API_FROM_NONE,
-                                               .read = read_find,
+                                               .read = authorize_find,
+                                               .step = step_find,
                                                .finish = finish_prediction,
                                                .reset = reset_find};
     (void)message;

@@ -120,9 +120,10 @@ static int authorize_again(struct sr_api *api, const struct api_pending *pending
     return sr_reject(&batch->err, api_permits_request(api, pending->call, request));
 }
 
-static int read_range(struct sr_api *api, struct api_pending *pending, struct sr_view *view,
-                      struct api_batch *batch)
+static int authorize_range(struct sr_api *api, struct api_pending *pending, struct sr_view *view,
+                           struct api_batch *batch)
 {
+    (void)view;
     struct range_read *read = range_of(pending);
     SR_TRY(authorize_again(api, pending, &read->request.base, batch));
     if (read->range == NULL) {
@@ -130,7 +131,13 @@ static int read_range(struct sr_api *api, struct api_pending *pending, struct sr
         sr_range_set_page_bytes(read->range, pending->call->page_bytes);
         sr_range_read_retained(read->range, pending->call->reads_retained);
     }
-    int status = sr_range_step(read->range, view, SR_READ_BATCH_KEYS, &batch->err);
+    return SR_OK;
+}
+
+static int step_range(struct api_pending *pending, struct sr_view *view, struct api_batch *batch)
+{
+    struct range_read *read = range_of(pending);
+    int status = sr_range_step(read->range, view, batch->work_max, &batch->err);
     batch->held_bytes =
         status == SR_OK || status == SR_AGAIN ? sr_range_held_bytes(read->range) : 0;
     return status;
@@ -148,11 +155,6 @@ static void reset_range(struct api_pending *pending)
 {
     sr_range_free(range_of(pending)->range);
     range_of(pending)->range = NULL;
-}
-
-static const Etcdserverpb__RangeRequest *range_request(struct api_pending *pending)
-{
-    return &range_of(pending)->request;
 }
 
 static void destroy_range(struct api_pending *pending)
@@ -175,10 +177,10 @@ static void start_read(struct sr_api *api, struct api_pending *pending, bool is_
 static void handle_range(struct sr_api *api, struct sr_call *call, ProtobufCMessage *message)
 {
     static const struct api_pending_ops ops = {.source = API_FROM_CLUSTER,
-                                               .read = read_range,
+                                               .read = authorize_range,
+                                               .step = step_range,
                                                .finish = finish_range,
                                                .reset = reset_range,
-                                               .range_request = range_request,
                                                .destroy = destroy_range};
     const Etcdserverpb__RangeRequest *request = (Etcdserverpb__RangeRequest *)message;
     enum sr_api_error error = sr_validate_range(request);
@@ -189,6 +191,7 @@ static void handle_range(struct sr_api *api, struct sr_call *call, ProtobufCMess
     struct api_pending *pending = api_suspend(api, call, &ops);
     if (pending != NULL) {
         copy_request(range_of(pending), request);
+        pending->read_size = request->range_end.len == 0 ? API_READ_GET : API_READ_SCAN;
         start_read(api, pending, request->serializable);
     }
 }
@@ -235,16 +238,23 @@ static void reset_txn(struct api_pending *pending)
     *txn = (struct txn_read){0};
 }
 
-static int read_txn(struct sr_api *api, struct api_pending *pending, struct sr_view *view,
-                    struct api_batch *batch)
+static int authorize_txn(struct sr_api *api, struct api_pending *pending, struct sr_view *view,
+                         struct api_batch *batch)
 {
+    (void)view;
     struct txn_read *txn = txn_of(pending);
     SR_TRY(unpack_txn(pending, batch));
     SR_TRY(authorize_again(api, pending, &txn->request->base, batch));
     if (txn->read == NULL) {
         txn->read = sr_txn_read_new(txn->request);
     }
-    int status = sr_txn_read_step(txn->read, view, SR_READ_BATCH_KEYS, &batch->err);
+    return SR_OK;
+}
+
+static int step_txn(struct api_pending *pending, struct sr_view *view, struct api_batch *batch)
+{
+    struct txn_read *txn = txn_of(pending);
+    int status = sr_txn_read_step(txn->read, view, batch->work_max, &batch->err);
     batch->held_bytes =
         status == SR_OK || status == SR_AGAIN ? sr_txn_read_held_bytes(txn->read) : 0;
     batch->held_bytes += status == SR_AGAIN ? txn->arena.used_bytes : 0;
@@ -279,8 +289,11 @@ static void handle_txn(struct sr_api *api, struct sr_call *call, ProtobufCMessag
         propose_txn(api, call, request);
         return;
     }
-    static const struct api_pending_ops ops = {
-        .source = API_FROM_CLUSTER, .read = read_txn, .finish = finish_txn, .reset = reset_txn};
+    static const struct api_pending_ops ops = {.source = API_FROM_CLUSTER,
+                                               .read = authorize_txn,
+                                               .step = step_txn,
+                                               .finish = finish_txn,
+                                               .reset = reset_txn};
     struct api_pending *pending = api_suspend(api, call, &ops);
     if (pending != NULL) {
         *txn_of(pending) = (struct txn_read){0};

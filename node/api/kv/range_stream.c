@@ -6,6 +6,8 @@
  *
  * An iteration serves the first SR_LONG_READS_MAX readers, and a stream moves to the back of that
  * list only when it sends a message. So at most that many streams hold a partial message.
+ *
+ * Each batch is a pending read, so that it can run on a read thread.
  */
 #include "base/check.h"
 #include "base/clock.h"
@@ -24,6 +26,8 @@ struct range_stream {
     const Etcdserverpb__RangeRequest *request; /* in `arena` */
     struct sr_range *range;
     bool is_last;
+    /* The stream has one, and so has a pending read, whose thread can outlast the stream. */
+    unsigned references;
 };
 
 static enum sr_api_error validate_request(const Etcdserverpb__RangeRequest *request)
@@ -39,13 +43,19 @@ static enum sr_api_error validate_request(const Etcdserverpb__RangeRequest *requ
                                 : SR_API_NONE;
 }
 
+static void release(struct range_stream *range_stream)
+{
+    if (--range_stream->references == 0) {
+        sr_range_free(range_stream->range);
+        sr_arena_close(&range_stream->arena);
+        sr_free(range_stream);
+    }
+}
+
 static void range_free(struct sr_api *api, struct api_stream *stream)
 {
     (void)api;
-    struct range_stream *range_stream = sr_container(stream, struct range_stream, stream);
-    sr_range_free(range_stream->range);
-    sr_arena_close(&range_stream->arena);
-    sr_free(range_stream);
+    release(sr_container(stream, struct range_stream, stream));
 }
 
 /* Schedules a batch if the client can receive more. */
@@ -74,24 +84,76 @@ static void pack_last(const struct sr_api *api, struct range_stream *range_strea
                       content.size);
     sr_buf_append(sr_range_chunk(range_stream->range), content.data, content.size);
     sr_buf_close(&content);
-    range_stream->is_last = true;
 }
 
-/* Reads one batch toward the next message. False: the stream has failed and been freed. */
-static bool read_batch(struct sr_api *api, struct range_stream *range_stream, struct sr_view *view,
-                       uint64_t term)
+/* ---- Batches ---- */
+
+static struct range_stream **stream_of(struct api_pending *pending)
 {
-    struct sr_err err = {0};
-    int status = sr_range_step(range_stream->range, view, SR_READ_BATCH_KEYS, &err);
-    if (status == SR_OK) {
-        pack_last(api, range_stream, term);
-    } else if (status == SR_COMMAND_REJECTED) {
-        api_stream_fail(api, &range_stream->stream, sr_rejection(status, &err));
-    } else if (status != SR_AGAIN) {
-        api_stream_fail_read(api, &range_stream->stream, &err);
-    }
-    return status == SR_OK || status == SR_AGAIN;
+    return API_PENDING_STATE(pending, struct range_stream *);
 }
+
+static enum sr_api_error authorize(struct sr_api *api, const struct range_stream *range_stream)
+{
+    api_access_refresh(api);
+    return api_permits_request(api, range_stream->stream.call, &range_stream->request->base);
+}
+
+static int authorize_batch(struct sr_api *api, struct api_pending *pending, struct sr_view *view,
+                           struct api_batch *batch)
+{
+    (void)view;
+    return sr_reject(&batch->err, authorize(api, *stream_of(pending)));
+}
+
+/* The pending read ends with this batch, even if the range has more. */
+static int step_batch(struct api_pending *pending, struct sr_view *view, struct api_batch *batch)
+{
+    struct range_stream *range_stream = *stream_of(pending);
+    int status = sr_range_step(range_stream->range, view, batch->work_max, &batch->err);
+    range_stream->is_last = status == SR_OK;
+    return status == SR_AGAIN ? SR_OK : status;
+}
+
+/* The stream is still among the readers, so read_stream continues it. */
+static void finish_batch(struct sr_api *api, struct api_pending *pending, uint64_t term)
+{
+    struct range_stream *range_stream = *stream_of(pending);
+    (void)api_pending_drop(api, pending);
+    if (range_stream->is_last) {
+        pack_last(api, range_stream, term);
+    }
+}
+
+static void reset_batch(struct api_pending *pending)
+{
+    (void)pending; /* the progress belongs to the stream */
+}
+
+static void destroy_batch(struct api_pending *pending)
+{
+    release(*stream_of(pending));
+}
+
+/* Schedules one batch toward the next message. This can fail and free the stream. */
+static void schedule_batch(struct sr_api *api, struct range_stream *range_stream)
+{
+    static const struct api_pending_ops ops = {.source = API_FROM_NONE,
+                                               .read = authorize_batch,
+                                               .step = step_batch,
+                                               .finish = finish_batch,
+                                               .reset = reset_batch,
+                                               .destroy = destroy_batch};
+    struct api_pending *pending = api_suspend(api, range_stream->stream.call, &ops);
+    if (pending != NULL) {
+        *stream_of(pending) = range_stream;
+        range_stream->references++;
+        pending->read_size = API_READ_BULK;
+        api_schedule_read(api, pending);
+    }
+}
+
+/* ---- Messages ---- */
 
 static void send_message(struct sr_api *api, struct range_stream *range_stream)
 {
@@ -116,13 +178,17 @@ static void read_stream(struct sr_api *api, struct api_stream *stream, struct sr
                         uint64_t term)
 {
     struct range_stream *range_stream = sr_container(stream, struct range_stream, stream);
-    const struct sr_buf *message = sr_range_chunk(range_stream->range);
-    api_access_refresh(api);
-    enum sr_api_error error = api_permits_request(api, stream->call, &range_stream->request->base);
+    (void)view;
+    (void)term;
+    if (sr_range_chunk(range_stream->range)->size == 0) {
+        schedule_batch(api, range_stream);
+        return;
+    }
+    /* The message may have waited for memory since its batch. */
+    enum sr_api_error error = authorize(api, range_stream);
     if (error != SR_API_NONE) {
         api_stream_fail(api, stream, error);
-    } else if ((message->size > 0 || read_batch(api, range_stream, view, term)) &&
-               message->size > 0) {
+    } else {
         send_message(api, range_stream);
     }
 }
@@ -145,6 +211,7 @@ static void start_stream(struct sr_api *api, struct sr_call *call)
             call->message.size, NULL);
     sr_check(request != NULL); /* it was unpacked successfully before */
 
+    range_stream->references = 1;
     range_stream->request = request;
     range_stream->range = sr_range_new_chunked(request);
     sr_range_read_retained(range_stream->range, call->reads_retained);

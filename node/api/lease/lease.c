@@ -63,15 +63,24 @@ static void on_ttl(struct sr_api *api, struct api_pending *pending, struct sr_re
     api_schedule_read(api, pending);
 }
 
-static int read_ttl(struct sr_api *api, struct api_pending *pending, struct sr_view *view,
-                    struct api_batch *batch)
+/* finish_ttl authorizes the call, because it needs the keys for that. */
+static int prepare_ttl(struct sr_api *api, struct api_pending *pending, struct sr_view *view,
+                       struct api_batch *batch)
 {
     (void)api;
+    (void)view;
+    (void)batch;
     struct ttl_read *ttl = ttl_of(pending);
     if (ttl->read == NULL) {
         ttl->read = sr_lease_read_new(ttl->lease, ttl->with_keys, ttl->remaining_ms);
     }
-    int status = sr_lease_read_step(ttl->read, view, SR_READ_BATCH_KEYS, &batch->err);
+    return SR_OK;
+}
+
+static int step_ttl(struct api_pending *pending, struct sr_view *view, struct api_batch *batch)
+{
+    struct ttl_read *ttl = ttl_of(pending);
+    int status = sr_lease_read_step(ttl->read, view, batch->work_max, &batch->err);
     batch->held_bytes = sr_lease_read_held_bytes(ttl->read);
     return status;
 }
@@ -113,7 +122,8 @@ static void handle_lease_time_to_live(struct sr_api *api, struct sr_call *call,
 {
     static const struct api_pending_ops ops = {.source = API_FROM_CLUSTER,
                                                .resume = on_ttl,
-                                               .read = read_ttl,
+                                               .read = prepare_ttl,
+                                               .step = step_ttl,
                                                .finish = finish_ttl,
                                                .reset = reset_ttl};
     const Etcdserverpb__LeaseTimeToLiveRequest *request =

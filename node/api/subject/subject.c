@@ -2,6 +2,9 @@
  *
  * Serves the export of a subject. Each page is a linearizable read of one batch, so it takes turns
  * with other reads, and waits for the memory of its response.
+ *
+ * A page runs on a read thread. Only the loop can request moved audit entries, so a page that turns
+ * out to need those is read again there, from the pages that the thread has just cached.
  */
 #include "node/api/subject/subject.h"
 
@@ -15,6 +18,8 @@
 
 struct export_read {
     struct sr_buf body;
+    struct sr_buf keys;            /* of its records, each after its size as a u32 */
+    struct sr_moved_source *moved; /* the loop's; may be NULL */
     int64_t header_revision;
     uint64_t deadline_ms; /* until which it waits for moved audit entries */
 };
@@ -24,29 +29,53 @@ static struct export_read *read_of(struct api_pending *pending)
     return API_PENDING_STATE(pending, struct export_read);
 }
 
-/* The prefix may cover many subjects, and each counts toward the alert for mass reads. */
-static void count_subject(void *call, struct sr_bytes key)
+/* Stands in for the loop's source on a read thread. */
+struct missing_source {
+    struct sr_moved_source source;
+    bool is_needed;
+};
+
+static void note_need(struct sr_moved_source *source, const struct sr_audit_step_request *request,
+                      struct sr_audit_step *ret)
 {
-    api_count_subject_of(call, key);
+    sr_container(source, struct missing_source, source)->is_needed = true;
+    ret->result = SR_AUDIT_STEP_IN_PROGRESS;
+    ret->position = request->position;
 }
 
-/* SR_AGAIN: the page is empty so far, and waits for a backup target. */
-static int pack_page(struct sr_api *api, struct api_pending *pending, struct sr_view *view,
-                     struct sr_err *err)
+static void note_key(void *keys, struct sr_bytes key)
 {
-    const ProtobufCMessage *request = api_unpack_request(api, pending->call);
-    if (request == NULL) {
-        return sr_reject(err, SR_API_TOO_MANY_REQUESTS);
-    }
-    /* The permissions may have been revoked while the call waited. */
-    api_access_refresh(api);
-    SR_TRY(sr_reject(err, api_permits_request(api, pending->call, request)));
+    sr_buf_append_u32(keys, (uint32_t)key.size);
+    sr_buf_append(keys, key.data, key.size);
+}
+
+static int authorize_page(struct sr_api *api, struct api_pending *pending, struct sr_view *view,
+                          struct api_batch *batch)
+{
+    struct export_read *read = read_of(pending);
+    read->moved = api_moved_source(api);
+    return api_authorize_batch(api, pending, view, batch);
+}
+
+/* SR_AGAIN: the page must run on the loop, or is empty so far, and waits for a backup target. */
+static int pack_page(struct api_pending *pending, struct sr_view *view, struct api_batch *batch)
+{
+    struct export_read *read = read_of(pending);
+    struct missing_source missing = {.source = {note_need}};
+    bool lacks_source = read->moved != NULL && batch->access != NULL;
+    sr_buf_wipe(&read->keys);
     SR_AUTO(sr_subject_page_wipe)
-    struct sr_subject_page page = {
-        .on_record = count_subject, .arg = pending->call, .moved = api_moved_source(api)};
-    SR_TRY(sr_subject_export((const void *)request, api->env->store, view, &page, err));
+    struct sr_subject_page page = {.on_record = note_key,
+                                   .arg = &read->keys,
+                                   .moved = lacks_source ? &missing.source : read->moved};
+    SR_TRY(sr_subject_export(batch->input, sr_view_store(view), view, &page, &batch->err));
+    if (missing.is_needed) {
+        batch->needs_loop = true;
+        return SR_AGAIN;
+    }
     if (page.is_waiting && page.lines.size == 0 &&
         sr_clock_monotonic_ms() < read_of(pending)->deadline_ms) {
+        batch->is_waiting = true;
         return SR_AGAIN;
     }
     Strongroom__V1__SubjectExportResponse response = STRONGROOM__V1__SUBJECT_EXPORT_RESPONSE__INIT;
@@ -57,12 +86,9 @@ static int pack_page(struct sr_api *api, struct api_pending *pending, struct sr_
     return SR_OK;
 }
 
-static int read_page(struct sr_api *api, struct api_pending *pending, struct sr_view *view,
-                     struct api_batch *batch)
+static int step_page(struct api_pending *pending, struct sr_view *view, struct api_batch *batch)
 {
-    int status = pack_page(api, pending, view, &batch->err);
-    sr_arena_reset(&api->arena);
-    batch->is_waiting = status == SR_AGAIN;
+    int status = pack_page(pending, view, batch);
     read_of(pending)->header_revision = sr_view_revision(view);
     batch->held_bytes = read_of(pending)->body.size;
     return status;
@@ -70,6 +96,11 @@ static int read_page(struct sr_api *api, struct api_pending *pending, struct sr_
 
 static void finish_page(struct sr_api *api, struct api_pending *pending, uint64_t term)
 {
+    /* The prefix may cover many subjects, and each counts toward the alert for mass reads. */
+    struct sr_reader keys = sr_reader_of(read_of(pending)->keys.data, read_of(pending)->keys.size);
+    while (sr_reader_left(&keys) > 0) {
+        api_count_subject_of(pending->call, sr_read_bytes(&keys, sr_read_u32(&keys)));
+    }
     SR_AUTO(sr_buf_close) struct sr_buf body = SR_TAKE(read_of(pending)->body);
     int64_t revision = read_of(pending)->header_revision;
     api_reply_with(api, api_pending_drop(api, pending), revision, term, &body);
@@ -78,17 +109,22 @@ static void finish_page(struct sr_api *api, struct api_pending *pending, uint64_
 static void reset_page(struct api_pending *pending)
 {
     sr_buf_close(&read_of(pending)->body);
+    sr_buf_wipe(&read_of(pending)->keys);
 }
 
 static void handle_export(struct sr_api *api, struct sr_call *call, ProtobufCMessage *message)
 {
-    static const struct api_pending_ops ops = {
-        .source = API_FROM_CLUSTER, .read = read_page, .finish = finish_page, .reset = reset_page};
+    static const struct api_pending_ops ops = {.source = API_FROM_CLUSTER,
+                                               .read = authorize_page,
+                                               .step = step_page,
+                                               .finish = finish_page,
+                                               .reset = reset_page};
     (void)message;
     struct api_pending *pending = api_suspend(api, call, &ops);
     if (pending != NULL) {
         *read_of(pending) =
             (struct export_read){.deadline_ms = sr_clock_monotonic_ms() + API_MOVED_WAIT_MS};
+        pending->read_size = API_READ_BULK;
         api_schedule_read(api, pending);
     }
 }

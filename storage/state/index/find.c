@@ -323,6 +323,9 @@ static int visit(struct walk *walk, const struct sr_entry *entry, struct sr_err 
         (first.size == 0 || sr_bytes_equal(sr_buf_bytes(&first), sr_buf_bytes(&entry->name)))) {
         SR_TRY(add_record(walk, entry, err));
         walk->find->bytes += list_bytes; /* one step must be able to read the page again */
+        if (walk->options->short_work > 0) {
+            sr_work_spend(&walk->work, 2); /* for its entry and its value */
+        }
         return SR_OK;
     }
     /* The page's limits bound the returned entries. This bounds the skipped ones in one step. */
@@ -467,9 +470,9 @@ static void walk_close(struct walk *walk)
 int sr_find_step(struct sr_find *find, const struct sr_find_options *options, struct sr_view *view,
                  struct sr_err *err)
 {
+    size_t work = options->short_work > 0 ? options->short_work : SR_READ_BATCH_KEYS;
     SR_AUTO(walk_close)
-    struct walk walk = {
-        .find = find, .options = options, .view = view, .work = {.left = SR_READ_BATCH_KEYS}};
+    struct walk walk = {.find = find, .options = options, .view = view, .work = {.left = work}};
     sr_spans_open(&walk.spans, options->index, options->request);
     SR_TRY(catch_up(&walk, err));
     for (size_t i = 0; i < walk.spans.count; i++) {

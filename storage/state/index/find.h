@@ -49,6 +49,8 @@ struct sr_find_options {
      * committed before the read, so that one commit usually suffices. The values are not needed for
      * that. */
     bool omits_body;
+    /* If not 0, the step ends after this much work, to which the returned records count too. */
+    size_t short_work;
 };
 
 /* Validates @request, starts @find at its token, and finds its index, which is valid while @view is

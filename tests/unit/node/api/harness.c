@@ -235,7 +235,7 @@ int __wrap_argon2id_verify(const char *hash, const void *password, size_t size)
 }
 /* NOLINTEND(bugprone-reserved-identifier) */
 
-static int open_world(void **state, uint64_t disk_reserve_bytes, bool prefetches)
+static int open_world(void **state, uint64_t disk_reserve_bytes, bool has_read_threads)
 {
     struct world *world = sr_zalloc(sizeof(*world));
     test_clock_reset();
@@ -256,7 +256,7 @@ static int open_world(void **state, uint64_t disk_reserve_bytes, bool prefetches
                                      .member_count = 2,
                                      .store = world->store,
                                      .request_timeout_ms = TIMEOUT_MS,
-                                     .prefetches = prefetches,
+                                     .has_read_threads = has_read_threads,
                                      .watch_metrics = &world->watch_metrics,
                                      .watch_progress_interval_ms = 10 * 60 * 1000,
                                      .progress = progress,
@@ -277,7 +277,7 @@ int world_open(void **state)
     return open_world(state, 0, false);
 }
 
-int world_open_prefetching(void **state)
+int world_open_with_read_threads(void **state)
 {
     return open_world(state, 0, true);
 }

@@ -81,8 +81,8 @@ int world_open(void **state);
 int world_close(void **state);
 /* Like world_open, on a disk with less free space than the reserve. */
 int world_open_without_space(void **state);
-/* Like world_open, with the prefetch threads. */
-int world_open_prefetching(void **state);
+/* Like world_open, with read threads. */
+int world_open_with_read_threads(void **state);
 
 /* ---- Calls ---- */
 

@@ -948,6 +948,7 @@ static void a_range_stream_ends_with_its_permission_or_token(void **state)
     expire_tokens(world);
     expired->is_full = false;
     advance(world, 0);
+    iterate_until_idle(world);
     expect_no_message(expired);
     expect_error(expired, SR_API_INVALID_TOKEN);
 }
@@ -1122,6 +1123,7 @@ static void a_lagging_node_stops_trusting_its_permissions(void **state)
     iterate_until_idle(world);
     range->is_full = false;
     advance(world, 0);
+    iterate_until_idle(world);
     expect_error(watch, SR_API_PERMISSIONS_STALE);
     expect_no_message(range);
     expect_error(range, SR_API_PERMISSIONS_STALE);

@@ -115,6 +115,13 @@ static void all_messages_form_one_response(void **state)
     assert_int_equal(stream(world, &request).kvs, 1);
 }
 
+/* One iteration schedules the batch, and the next one reads and sends it. */
+static void run_one_batch(struct world *world)
+{
+    assert_true(iterate(world));
+    assert_true(iterate(world));
+}
+
 static void concurrent_writes_are_not_seen(void **state)
 {
     struct world *world = *state;
@@ -123,7 +130,7 @@ static void concurrent_writes_are_not_seen(void **state)
     Etcdserverpb__RangeRequest request = all_of("k", "l");
     struct test_call *test = call(world, STREAM, &request.base);
     struct received received = {0};
-    assert_true(iterate(world));
+    run_one_batch(world);
     receive(test, &received);
     assert_int_equal(received.kvs, 10);
     put(world, "k5", "a new one");
@@ -141,7 +148,7 @@ static void compaction_ends_it(void **state)
     Etcdserverpb__RangeRequest request = all_of("k", "l");
     struct test_call *test = call(world, STREAM, &request.base);
     struct received received = {0};
-    assert_true(iterate(world));
+    run_one_batch(world);
     receive(test, &received);
     assert_int_equal(received.messages, 1);
     struct test_call *other = call_put(world, "k", "v");
@@ -210,7 +217,7 @@ static void it_waits_for_its_index_and_can_be_canceled(void **state)
     expect_open(test);
     expect_no_message(test);
     complete_reads(world, SR_API_NONE);
-    assert_true(iterate(world));
+    run_one_batch(world);
     assert_true(gone->sent.size > 0);
     call_cancel(world, gone);
     iterate_until_idle(world);
