@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
  * Validates the JSON (RFC 8259) of a record, and locates its values for the indexes (decision
- * 0293). All other JSON is parsed by Jansson (reader.h). The result depends only on the text, so
- * apply may use it. Thread-safe.
+ * 0293), and for `strongroom import`. All other JSON is parsed by Jansson (reader.h). The result
+ * depends only on the text, so apply may use it. Thread-safe.
  */
 #ifndef SR_BASE_JSON_RECORD_H
 #define SR_BASE_JSON_RECORD_H
