@@ -131,6 +131,7 @@ static void scans_leave_the_loop_after_a_fault(void **state)
     struct test_call *list = call_range(world, "k", "l", true);
     iterate_until_idle(world);
     assert_true(list->responded);
+    call_free(list);
     threads_hang = true;
     list = call_range(world, "k", "l", true);
     expect_hanging(world, 1);
@@ -162,6 +163,7 @@ static void large_reads_never_wait_for_a_fault(void **state)
     for (size_t i = 0; i < sizeof(others) / sizeof(others[0]); i++) {
         await_response(world, others[i]);
         assert_int_equal(others[i]->code, SR_GRPC_OK);
+        call_free(others[i]);
     }
     await_response(world, count);
     Etcdserverpb__RangeResponse *response =
@@ -188,7 +190,13 @@ static void exports_leave_threads_to_gets(void **state)
     expect_hanging(world, for_exports + 1);
     threads_hang = false;
     await_value(world, get, "v");
-    await_response(world, exports[2 * API_READ_THREADS_MAX - 1]);
+    for (int i = 1; i < 2 * API_READ_THREADS_MAX; i++) {
+        if (i != for_exports) {
+            await_response(world, exports[i]);
+            assert_int_equal(exports[i]->code, SR_GRPC_OK);
+            call_free(exports[i]);
+        }
+    }
 }
 
 static void a_stream_can_end_before_its_batch(void **state)
