@@ -250,6 +250,13 @@ static enum api_read_size size_of(const struct api_pending *pending)
                                                                         : pending->read_size;
 }
 
+static int run_on_loop(struct sr_api *api, struct api_pending *pending, struct sr_view *view,
+                       struct api_batch *batch)
+{
+    SR_TRY(pending->ops->read(api, pending, view, batch));
+    return pending->ops->step != NULL ? pending->ops->step(pending, view, batch) : SR_OK;
+}
+
 /* Reads one batch for the first call in @list, or queues that for a thread. */
 static void read_first(struct sr_api *api, struct sr_list *list, struct sr_view *view,
                        uint64_t term)
@@ -268,10 +275,7 @@ static void read_first(struct sr_api *api, struct sr_list *list, struct sr_view 
                                                                                : SR_READ_BATCH_KEYS,
                               .arena = &api->arena};
     pending->is_reading = true;
-    int status = pending->ops->read(api, pending, view, &batch);
-    if (status == SR_OK && pending->ops->step != NULL) {
-        status = pending->ops->step(pending, view, &batch);
-    }
+    int status = run_on_loop(api, pending, view, &batch);
     sr_arena_reset(batch.arena);
     conclude_batch(api, pending, status, &batch, term);
 }
