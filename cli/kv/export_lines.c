@@ -16,11 +16,6 @@
 #include "cli/kv/records.h"
 #include "proto/origin_json.h"
 
-static struct sr_bytes bytes_of(struct strongroom_bytes bytes)
-{
-    return (struct sr_bytes){(const uint8_t *)bytes.data, bytes.size};
-}
-
 static json_t *line_of(const char *type, const char *name, struct strongroom_bytes bytes)
 {
     return text_to_json(json_pack("{ss}", "type", type), name, bytes);
@@ -64,12 +59,12 @@ static bool is_json(struct strongroom_bytes value)
     }
     /* The scanner is many times faster, but accepts only objects of a limited size. */
     SR_AUTO(sr_json_record_close) struct sr_json_record record = {0};
-    if (value.data[0] == '{' && sr_json_record_parse(bytes_of(value), &record) &&
+    if (value.data[0] == '{' && sr_json_record_parse(text_bytes(value), &record) &&
         record.root != NULL && !record.is_rounded) {
         return true;
     }
     struct sr_json_tree tree;
-    bool is_parsed = sr_json_parse(bytes_of(value), &tree, &(struct sr_err){0}) == SR_OK;
+    bool is_parsed = sr_json_parse(text_bytes(value), &tree, &(struct sr_err){0}) == SR_OK;
     json_decref(tree.root);
     return is_parsed && tree.size == value.size;
 }
@@ -129,8 +124,8 @@ static void write_record_line(struct range_export *export, const struct strongro
     struct sr_json line = {.out = &export->line};
     sr_buf_clear(line.out);
     sr_json_begin(&line, NULL, '{');
-    sr_json_text_or_base64(&line, "key", bytes_of(record->key));
-    sr_json_text_or_base64(&line, "value", bytes_of(record->value));
+    sr_json_text_or_base64(&line, "key", text_bytes(record->key));
+    sr_json_text_or_base64(&line, "value", text_bytes(record->value));
     sr_json_integer(&line, "create_revision", record->create_revision);
     sr_json_integer(&line, "mod_revision", record->mod_revision);
     sr_json_integer(&line, "version", record->version);

@@ -19,6 +19,8 @@
 #include "base/secret.h"
 
 #define BATCH_BYTES_MAX ((size_t)512 * 1024)
+/* A page has values, and the wanted version is usually its first or second. */
+#define HISTORY_PAGE_VERSIONS 8
 
 void loader_open(struct loader *loader, struct command_context *ctx, struct loader_options options)
 {
@@ -94,20 +96,60 @@ static void warn_about(const struct loader_record *record, const char *before, c
                    (const char *)shown.data, after);
 }
 
-/* Counts @record, which the cluster has rejected as outdated. Unless the newest version of its key
- * is an imported one, an application has written the key, and the cluster may never have had this
- * version. */
+/* Returns the first version of @page whose origin is not earlier than that of @record, or NULL. */
+static const struct strongroom_change *find_version(const struct strongroom_result *page,
+                                                    const struct loader_record *record)
+{
+    for (size_t i = 0; i < page->change_count; i++) {
+        const struct strongroom_origin *origin = page->changes[i].origin;
+        if (origin != NULL && origin->time_ms >= record->origin->time_ms) {
+            return &page->changes[i];
+        }
+    }
+    return NULL;
+}
+
+/* Whether the history of the key of @record has a version with its original time and its value. The
+ * times of a key ascend, in the input and in the history. So the search continues at the previous
+ * result, or it would be quadratic in the number of versions. */
+static bool is_in_history(struct loader *loader, const struct loader_record *record)
+{
+    const struct strongroom_options options = {.flags = STRONGROOM_OLDEST_FIRST,
+                                               .limit = HISTORY_PAGE_VERSIONS};
+    struct command_context *ctx = loader->ctx;
+    if (!sr_bytes_equal(sr_buf_bytes(&loader->found_key), text_bytes(record->key))) {
+        sr_buf_wipe(&loader->found_key);
+        sr_buf_append(&loader->found_key, record->key.data, record->key.size);
+        loader->found_revision = 0;
+    }
+    const struct strongroom_bounds bounds = {.min_revision = loader->found_revision};
+    SR_AUTO(sr_buf_wipe) struct sr_buf token = {0};
+    while (strongroom_history(ctx->client, record->key, &bounds, text_of(&token), &options,
+                              command_result(ctx)) == STRONGROOM_OK) {
+        const struct strongroom_change *version = find_version(ctx->result, record);
+        if (version != NULL) {
+            loader->found_revision = version->record.mod_revision;
+            return version->origin->time_ms == record->origin->time_ms &&
+                   sr_bytes_equal(text_bytes(version->record.value), text_bytes(record->value));
+        }
+        if (!ctx->result->more) {
+            break;
+        }
+        sr_buf_clear(&token);
+        sr_buf_append(&token, ctx->result->page_token.data, ctx->result->page_token.size);
+    }
+    return false;
+}
+
+/* Counts @record, which the cluster has rejected as outdated. That shows only that its key has a
+ * later write, which may be of an application, or of an import of another file. */
 static void skip_outdated(struct loader *loader, const struct loader_record *record)
 {
-    struct command_context *ctx = loader->ctx;
-    const struct strongroom_options newest = {.flags = STRONGROOM_KEYS_ONLY, .limit = 1};
     loader->outdated++;
-    if (strongroom_history(ctx->client, record->key, NULL, strongroom_text(""), &newest,
-                           command_result(ctx)) != STRONGROOM_OK ||
-        ctx->result->change_count == 0 || ctx->result->changes[0].origin == NULL) {
+    if (!is_in_history(loader, record)) {
         warn_about(record, "a version of ",
-                   "may be missing: the key has a later write that was not imported, or you may "
-                   "not read it");
+                   "may be missing: the key has a write at that time or later, and its history "
+                   "lacks this version, or you may not read it");
         loader->doubtful++;
     }
 }
@@ -387,6 +429,7 @@ int loader_close(struct loader *loader)
     loader_drain(loader);
     progress_clear();
     strongroom_txn_free(loader->txn);
+    sr_buf_wipe(&loader->found_key);
     for (size_t i = 0; i < LOADER_BATCHES; i++) {
         sr_arena_close(&loader->batches[i].arena);
     }

@@ -49,7 +49,7 @@ struct loader {
     int exit_code;            /* of the first failure, which has been printed */
     size_t in_flight;         /* batches */
     int64_t outdated;         /* the versions that options.resumes has skipped */
-    int64_t doubtful;         /* those of them that an earlier run may not have imported */
+    int64_t doubtful;         /* those of them that were not found in the history */
     int64_t unchanged;        /* the records that options.keeps_existing has found to be equal */
     int64_t different;        /* and those that had another value */
 
@@ -59,6 +59,9 @@ struct loader {
     struct strongroom_txn *txn;
     struct strongroom_blob *blob;
     int64_t blob_line;
+    /* The key and the revision of the last skipped version that was sought in the history. */
+    struct sr_buf found_key;
+    int64_t found_revision;
 };
 
 /* Connects, and initializes @loader, which must not be moved afterward. */

@@ -11,6 +11,11 @@
 
 /* Returns the contents of @buf, valid until it changes. */
 struct strongroom_bytes text_of(const struct sr_buf *buf);
+/* Returns the same bytes in the type of the base library. */
+static inline struct sr_bytes text_bytes(struct strongroom_bytes bytes)
+{
+    return (struct sr_bytes){(const uint8_t *)bytes.data, bytes.size};
+}
 /* Like sr_escape (base/text/escape.h), for bytes from the client library. */
 size_t text_escape(struct strongroom_bytes bytes, bool keeps_lines, struct sr_buf *out);
 /* Prints @bytes on standard output, escaped in the same way. */

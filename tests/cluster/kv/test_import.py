@@ -168,7 +168,7 @@ def test_versions_keep_their_order_and_are_imported_once(sr, tmp_path):
 
     # The history of one cluster can move to another. A version that was not imported gets its first origin then.
     sr("put", PLAN, "run")
-    assert PLAN + " may be missing" in sr.fails(1, "import", tmp_path / "in", "--keep-origin", "--resume")
+    assert sr.json("import", tmp_path / "in", "--keep-origin", "--resume") == [{"imported": 0, "skipped": 3}]
     history = sr("history", PLAN, "--values", "--oldest-first", "--json")
     sr("import", "-", "--keep-origin", stdin=history.replace(PLAN.encode(), b"copy"))
     assert origins(sr) == [*ORIGINS, None] and origins(sr, "copy")[:3] == ORIGINS
@@ -181,6 +181,23 @@ def test_versions_keep_their_order_and_are_imported_once(sr, tmp_path):
     )
     sr("import", write(tmp_path / "in", [document]), *BY_PATIENT, *paths)
     assert origins(sr, "person/9/Observation/9") == [{"time": "2019-03-01T10:00:00.123Z", "author": "dr-jones"}]
+
+
+def test_a_resumed_import_skips_only_what_the_history_has(sr, tmp_path):
+    versions = [{"key": "long", "value": str(year), "time": f"{year}-03-01T10:00:00Z"} for year in range(1980, 2020, 2)]
+    sr("import", write(tmp_path / "in", versions), "--keep-origin")
+    for present in versions, versions[-1:]:
+        counts = sr.json("import", write(tmp_path / "in", present), "--keep-origin", "--resume")
+        assert counts == [{"imported": 0, "skipped": len(present)}]
+    sr("put", "written", "now")
+    for missing in (
+        {**versions[0], "time": "1970-03-01T10:00:00Z"},
+        {**versions[10], "time": "2001-03-01T10:00:00Z"},
+        {**versions[-1], "value": "corrected"},
+        {**versions[0], "key": "written"},
+    ):
+        error = sr.fails(1, "import", write(tmp_path / "in", [missing]), "--keep-origin", "--resume")
+        assert missing["key"] + " may be missing" in error
 
 
 def test_the_cluster_checks_an_origin(sr):
