@@ -17,7 +17,7 @@ AUDIT_ENTRIES, PER_SUBJECT, READS_PER_KEY = 10**7, 5, 100
 
 
 def identifier(number):
-    """The same as load_uuid in load_records.c."""
+    """The same as load_uuid in load/records.c."""
     high, low = ((number + 1) * factor % 2**64 for factor in (0x9E3779B97F4A7C15, 0xBF58476D1CE4E5B9))
     return str(uuid.UUID(int=high << 64 | low))
 

@@ -8,7 +8,7 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "tests/bench/load.h"
+#include "tests/bench/load/load.h"
 
 #define PICK(list) ((list)[load_random() % (sizeof(list) / sizeof((list)[0]))])
 #define TEXT(text)                                                                                 \

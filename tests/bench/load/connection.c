@@ -17,7 +17,7 @@
 #include <unistd.h>
 
 #include "base/alloc.h"
-#include "tests/bench/load.h"
+#include "tests/bench/load/load.h"
 
 struct load_connection {
     int fd;

@@ -6,7 +6,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "tests/bench/load.h"
+#include "tests/bench/load/load.h"
 
 struct load_options load_options = {
     .clients = 1, .keys = 1, .stride = 1, .value_bytes = 256, .ttl = 60, .seed = 1};

@@ -3,7 +3,7 @@
  * strongroom-load sends calls to an etcd v3 server, and prints their outcomes and latencies as one
  * line of JSON.
  */
-#include "tests/bench/load.h"
+#include "tests/bench/load/load.h"
 
 #include <inttypes.h>
 #include <openssl/err.h>

@@ -6,7 +6,7 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "tests/bench/load.h"
+#include "tests/bench/load/load.h"
 
 #define PLAIN_KEY   "/bench/key-0000000000000"
 #define SUBJECT_KEY "person/00000000-0000-0000-0000-000000000000/observation/0000"
