@@ -220,5 +220,8 @@ class Takeovers:
 
             new = connect([cluster.endpoints()], pki=cluster.pki)
             new.put(key=key, value=b"after")
-            new.start("changes", keys=subject, position=position).error(kind="replaced", reason="POSITION_REPLACED")
+            if replace is recover:  # the recovery has kept the position's revision
+                assert new.changes(keys=subject, position=position)["position"] != position
+            else:
+                new.start("changes", keys=subject, position=position).error(kind="replaced", reason="POSITION_REPLACED")
             assert store.values(key) == ([b"before", b"after"] if replace is recover else [b"after"])

@@ -6,9 +6,8 @@ import base64
 import json
 import sys
 
-from load import measure
-
 import strongroom
+from load import measure
 from strongroom import txn
 
 PIECE_BYTES = 300_000  # of a blob; not a divisor of a chunk

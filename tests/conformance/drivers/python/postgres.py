@@ -7,6 +7,7 @@ import ssl
 import sys
 
 import asyncpg
+
 from load import measure
 
 
