@@ -289,7 +289,8 @@ groups:
           description: "The backups of {{ $labels.cluster }} at {{ $labels.target }} lose their protection when their locks expire."
           runbook_url: "docs/operations/alerts.md#strongroombackupfailing"
       - alert: StrongroomRestoreTestSlow
-        expr: max by (cluster, cluster_id, target) (strongroom_restore_test_duration_seconds * on (job, instance) group_left (cluster, cluster_id) strongroom:node_with_leader) > 3600
+        # An hour, or for a large store 100 s for each GB, which is several times the usual duration.
+        expr: max by (cluster, cluster_id, target) ((strongroom_restore_test_duration_seconds unless strongroom_restore_test_duration_seconds <= on (job, instance) group_left () strongroom_db_in_use_bytes / 1e7) * on (job, instance) group_left (cluster, cluster_id) strongroom:node_with_leader) > 3600
         labels: {severity: warning}
         annotations:
           summary: Restore tests are slow.
@@ -404,7 +405,8 @@ groups:
           description: "The {{ $labels.kind }} key of {{ $labels.member }} of {{ $labels.cluster }} is too old, or its rotation has been running for a day."
           runbook_url: "docs/operations/alerts.md#strongroomkeyoverdue"
       - alert: StrongroomScrubOverdue
-        expr: (time() - strongroom_scrub_completed_timestamp_seconds) * on (job, instance) group_left (cluster, cluster_id, member) strongroom_node_info > 5 * 86400
+        # A scrub that runs at half of its default rate or more is late only because the store is large.
+        expr: (time() - strongroom_scrub_completed_timestamp_seconds unless rate(strongroom_scrub_read_bytes_total[6h]) > 4 * 1024 * 1024) * on (job, instance) group_left (cluster, cluster_id, member) strongroom_node_info > 5 * 86400
         for: 2d # time for a new node to complete its first scrub
         labels: {severity: warning}
         annotations:

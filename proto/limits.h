@@ -323,8 +323,8 @@
  * names count as such. */
 #define SR_GUARDED_NAMES_MAX 8192
 /* The log that the leader retains for a follower that is fetching a snapshot: this multiple of its
- * normal retention, but at least the minimum size, and for at most the maximum time. After that,
- * the follower starts over. */
+ * normal retention, but at least the minimum size, and for the maximum time without progress. Both
+ * limits grow with the snapshot (decision 0440). Beyond them, the follower starts over. */
 #define SR_RETENTION_FACTOR    4
 #define SR_RETENTION_BYTES_MIN ((uint64_t)256 * 1024 * 1024)
 #define SR_SNAPSHOT_PIN_MS_MAX ((uint64_t)2 * 3600 * 1000)

@@ -116,10 +116,28 @@ static void print_completed(const struct expected *expected, const BackupStatus 
     }
 }
 
+/* Sums up the renewals of the first attempt at each expected backup. A member renews its claim only
+ * while it transfers data. Later attempts do not count, because they may all fail. */
+static uint64_t count_renewals(const struct expected *expected,
+                               const Strongroom__BackupCatalog *catalog)
+{
+    uint64_t renewals = 0;
+    for (size_t i = 0; catalog != NULL && i < expected->count; i++) {
+        const char *target = expected->names[i];
+        const Strongroom__BackupClaim *claim = sr_backup_claim(catalog, target, SR_ARCHIVE_FULL);
+        const Strongroom__BackupChain *chain = sr_backup_chain(catalog, target, SR_ARCHIVE_FULL);
+        if (claim != NULL && (chain == NULL || *chain->failure == 0)) {
+            renewals += claim->renewals;
+        }
+    }
+    return renewals;
+}
+
 static int await_backups(struct command_context *ctx, const struct expected *expected)
 {
     struct sr_err *err = &ctx->err;
     uint64_t deadline_ns = wait_deadline_ns(ctx);
+    uint64_t last_renewals = 0;
     char last_warning[SR_BACKUP_TARGETS_MAX + 1][SR_ERR_TEXT_MAX] = {
         ""}; /* the last is for the cluster */
     while (sr_clock_monotonic_ns() < deadline_ns) {
@@ -129,6 +147,12 @@ static int await_backups(struct command_context *ctx, const struct expected *exp
             print_completed(expected, status);
             return EXIT_DONE;
         }
+        /* The default timeout must not limit the size of a store. */
+        uint64_t renewals = status != NULL ? count_renewals(expected, status->catalog) : 0;
+        if (renewals > last_renewals && !option_is_set(ctx, "--wait-timeout")) {
+            deadline_ns = wait_deadline_ns(ctx);
+        }
+        last_renewals = status != NULL ? renewals : last_renewals;
         warn_once("status request", status == NULL ? err->text : "",
                   last_warning[SR_BACKUP_TARGETS_MAX]);
         for (size_t i = 0; status != NULL && i < expected->count; i++) {
@@ -225,12 +249,13 @@ static int remove_target(struct command_context *ctx)
 
 const struct command backup_commands[] = {
     GROUP("backup", "create, list, verify, test, and restore backups", ""),
-    COMMAND("backup create", "", create_backup, "create a full backup now",
-            "Makes the first node that has backup targets upload a full backup to each of them, "
-            "regardless of the schedule, and waits until all are complete.",
-            OPTIONS(OPTION("--no-wait", "do not wait for the backups"),
-                    WAIT_TIMEOUT_OPTION("exit with 1 after this time (default: 1h)")),
-            REMOTE_OPTIONS),
+    COMMAND(
+        "backup create", "", create_backup, "create a full backup now",
+        "Makes the first node that has backup targets upload a full backup to each of them, "
+        "regardless of the schedule, and waits until all are complete.",
+        OPTIONS(OPTION("--no-wait", "do not wait for the backups"),
+                WAIT_TIMEOUT_OPTION("exit with 1 after this time (default: 1h without progress)")),
+        REMOTE_OPTIONS),
     COMMAND("backup list", "[TARGET]", list_backups,
             "list the full backups and their restore test results", "", REMOTE_OPTIONS),
     COMMAND("backup status", "", show_status,

@@ -24,6 +24,9 @@ struct wait {
     struct sr_remote direct; /* calls the member at its own client URLs */
     const char *member;
     int64_t timeout_s;
+    bool is_extensible;   /* the timeout is the default, and counts only time without progress */
+    bool has_advanced;    /* the last poll found that the member is making progress */
+    uint64_t match_index; /* the highest that was seen */
     struct sr_err reason; /* why the member is not ready yet */
 };
 
@@ -65,8 +68,18 @@ static int poll_member(struct wait *wait, const Member *known)
     return check_member(wait, members, member);
 }
 
+/* The leader stops reporting a snapshot once it gives up on that (decision 0440). A member that has
+ * caught up follows new entries, which brings it no closer to its role. */
+static void note_progress(struct wait *wait, const Member *member)
+{
+    bool has_more = member->match_index > wait->match_index;
+    wait->has_advanced = member->snapshot_total_bytes > 0 || (has_more && !member->caught_up);
+    wait->match_index = has_more ? member->match_index : wait->match_index;
+}
+
 static int poll_cluster(struct wait *wait)
 {
+    wait->has_advanced = false;
     sr_arena_reset(&wait->remote->arena);
     const Members *members = members_fetch(wait->remote, &wait->reason);
     const Member *member =
@@ -77,14 +90,20 @@ static int poll_cluster(struct wait *wait)
     if (member->n_client_urls == 0) {
         return not_ready(wait, member, "no node has joined as this member yet");
     }
+    if (members->has_progress && members->progress_age_ms <= FRESH_MS) {
+        note_progress(wait, member);
+    }
     return poll_member(wait, member);
 }
 
 static int wait_until_ready(struct wait *wait)
 {
-    uint64_t deadline_ns =
-        sr_clock_monotonic_ns() + (uint64_t)wait->timeout_s * UINT64_C(1000000000);
+    const uint64_t timeout_ns = (uint64_t)wait->timeout_s * UINT64_C(1000000000);
+    uint64_t deadline_ns = sr_clock_monotonic_ns() + timeout_ns;
     while (poll_cluster(wait) != SR_OK) {
+        if (wait->is_extensible && wait->has_advanced) {
+            deadline_ns = sr_clock_monotonic_ns() + timeout_ns;
+        }
         /* Retrying with a wrong password would lock the user out. */
         if (sr_clock_monotonic_ns() > deadline_ns ||
             wait->remote->code == STRONGROOM_UNAUTHENTICATED) {
@@ -101,7 +120,8 @@ static int run_wait(struct command_context *ctx)
 {
     struct wait wait = {.remote = command_remote(ctx),
                         .member = ctx->args[0],
-                        .timeout_s = option_number(ctx, "--wait-timeout", DEFAULT_TIMEOUT_S)};
+                        .timeout_s = option_number(ctx, "--wait-timeout", DEFAULT_TIMEOUT_S),
+                        .is_extensible = !option_is_set(ctx, "--wait-timeout")};
     sr_remote_open_like(&wait.direct, wait.remote);
     int code = wait_until_ready(&wait);
     if (code == EXIT_DONE) {
@@ -116,5 +136,6 @@ const struct command wait_commands[] = {
     COMMAND("member wait", "NAME|ID", run_wait, "wait until a member is running and caught up",
             "Returns once the member is running, has its final role, and has caught up. Gets the "
             "member's client URLs from the endpoints, and then polls the member itself.",
-            OPTIONS(WAIT_TIMEOUT_OPTION("fail after this time (default: 10m)")), REMOTE_OPTIONS),
+            OPTIONS(WAIT_TIMEOUT_OPTION("fail after this time (default: 10m without progress)")),
+            REMOTE_OPTIONS),
     {0}};

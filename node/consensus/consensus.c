@@ -440,8 +440,8 @@ void sr_consensus_snapshot_progress(struct sr_consensus *consensus, uint64_t mem
     while (at < consensus->snapshot_count && consensus->snapshots[at].member != member) {
         at++;
     }
-    /* The numbers are only for display. So they can be dropped, and wait for the next tick without
-     * a wakeup. */
+    /* The next chunk brings newer numbers. So these can be dropped, and wait for the next tick
+     * without a wakeup. */
     if (at < SR_MEMBERS_MAX) {
         consensus->snapshot_count += at == consensus->snapshot_count;
         consensus->snapshots[at] = (struct sr_consensus_snapshot){member, bytes, total};

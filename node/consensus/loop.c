@@ -106,7 +106,7 @@ static void on_wake(void *arg)
     take_reads(consensus);
 }
 
-/* Snapshots are sent on other threads, which cannot call the core. Their progress is only reported,
+/* Snapshots are sent on other threads, which cannot call the core. Their progress is not urgent,
  * so it can wait for a tick. */
 static void take_snapshot_progress(struct sr_consensus *consensus)
 {
@@ -129,6 +129,7 @@ static void on_tick(uv_timer_t *tick)
     sr_loop_heartbeat();
     /* The flush thread sends no wakeup when it finds the disk full, so that is polled. */
     sr_core_state_full(consensus->core, sr_applier_is_disk_full(consensus->applier));
+    sr_core_space_low(consensus->core, !sr_store_has_space(consensus->options.store));
     take_snapshot_progress(consensus);
     sr_consensus_truncate_tick(consensus);
     sr_core_tick(consensus->core);

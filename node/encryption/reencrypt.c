@@ -34,7 +34,8 @@
 #define TRANSACTION_BYTES ((size_t)1024 * 1024)
 /* The copy holds back compaction and the log, so it runs fast enough to end within this time. */
 #define COPY_SECONDS_MAX (SR_SNAPSHOT_PIN_MS_MAX / 2000)
-#define CATCH_UP_NS_MAX  (SR_SNAPSHOT_PIN_MS_MAX * MS_NS)
+/* The catch-up fails if it has come no closer to the state for this long. */
+#define STALL_NS_MAX (SR_SNAPSHOT_PIN_MS_MAX * MS_NS)
 
 static int exchange(const char *one, const char *other, struct sr_err *err)
 {
@@ -195,13 +196,13 @@ struct catch_up {
 };
 
 /* At full speed the copy would take CPU and disk from the clients. So it sleeps while it is over
- * 1.5 times as fast as the state and has worked for more than an eighth of the time. It does not
- * sleep in the second half of its time limit. */
+ * 1.5 times as fast as the state and has worked for more than an eighth of the time. The log is
+ * held meanwhile, so it does not sleep once it has taken half as long as a stall may. */
 static void throttle(const struct sr_reencrypt *reencrypt, struct catch_up *catch_up)
 {
     uint64_t done = sr_store_applied_index(reencrypt->copy) - catch_up->copy_index;
     uint64_t now_ns = sr_clock_monotonic_ns();
-    while (now_ns - catch_up->started_ns < CATCH_UP_NS_MAX / 2 &&
+    while (now_ns - catch_up->started_ns < STALL_NS_MAX / 2 &&
            2 * done > 3 * (sr_store_applied_index(reencrypt->store) - catch_up->state_index) &&
            catch_up->slept_ns < (now_ns - catch_up->started_ns) / 8 * 7 &&
            sr_clock_sleep(1, reencrypt->stop)) {
@@ -216,7 +217,8 @@ int sr_reencrypt_catch_up(struct sr_reencrypt *reencrypt, struct sr_err *err)
     struct catch_up catch_up = {.copy_index = sr_store_applied_index(reencrypt->copy),
                                 .state_index = sr_store_applied_index(reencrypt->store),
                                 .started_ns = sr_clock_monotonic_ns()};
-    uint64_t until_ns = catch_up.started_ns + CATCH_UP_NS_MAX;
+    uint64_t least_lag = UINT64_MAX;
+    uint64_t until_ns = 0;
     while (!atomic_load(reencrypt->stop)) {
         uint64_t now_ns = sr_clock_monotonic_ns();
         uint64_t applied = sr_store_applied_index(reencrypt->store);
@@ -234,7 +236,12 @@ int sr_reencrypt_catch_up(struct sr_reencrypt *reencrypt, struct sr_err *err)
             reencrypt->ready_ms = reencrypt->ready_ms == 0 ? now_ns / MS_NS : reencrypt->ready_ms;
             return SR_OK;
         }
-        if (now_ns > until_ns) {
+        /* A larger state takes longer to copy, and leaves more entries to apply. With a fixed
+         * deadline, its rotation could fail every time. */
+        if (applied - last < least_lag) {
+            least_lag = applied - last;
+            until_ns = now_ns + STALL_NS_MAX;
+        } else if (now_ns > until_ns) {
             return sr_err_set(err, SR_TIMEOUT, "clients write faster than the copy can follow");
         }
         throttle(reencrypt, &catch_up);

@@ -17,7 +17,7 @@
 #define DAY_MS UINT64_C(86400000)
 /* How long a node may take from its admission until the leader reports it as up. */
 #define START_MS UINT64_C(30000)
-/* How long it may then take to catch up, apart from the transfer of a snapshot. */
+/* How long it may then take to catch up, unless it is receiving or installing a snapshot. */
 #define CATCH_UP_MS UINT64_C(600000)
 
 /* A time far in the future is not recent. Otherwise one wrong clock could block repairs for

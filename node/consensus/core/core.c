@@ -351,6 +351,11 @@ void sr_core_state_full(struct sr_core *core, bool full)
     core->state_full = full;
 }
 
+void sr_core_space_low(struct sr_core *core, bool is_low)
+{
+    core->is_space_low = is_low;
+}
+
 void sr_core_applied(struct sr_core *core, uint64_t index)
 {
     /* applies.applied starts at the index that the state has on disk. It must not fall below that

@@ -298,6 +298,9 @@ bool sr_core_has_seen_service(const struct sr_core *core);
 /* Sets whether the store is out of disk space. Entries then cannot be applied, so a leader
  * eventually transfers leadership (space.c). */
 void sr_core_state_full(struct sr_core *core, bool full);
+/* Sets whether the store rejects puts for lack of space. A leader then holds less of its log for a
+ * follower that receives a snapshot (retention.c). */
+void sr_core_space_low(struct sr_core *core, bool is_low);
 /* Submit a proposal or a read to the core, which takes ownership of it. */
 void sr_core_propose(struct sr_core *core, struct sr_proposal *proposal);
 void sr_core_read(struct sr_core *core, struct sr_read *read);
@@ -345,7 +348,8 @@ unsigned sr_core_group_wait_ms(const struct sr_core *core);
  * receives the time of that report, or 0 if there is none yet. */
 size_t sr_core_progress(const struct sr_core *core, struct sr_member_progress out[SR_MEMBERS_MAX],
                         uint64_t *ret_at_ms);
-/* Records, for that report, that @member has received @bytes of @total of a snapshot. */
+/* Records that @member has received @bytes of @total of a snapshot; both 0: the transfer has ended.
+ * That goes into the report, and extends the hold of the log for that member. */
 void sr_core_snapshot_progress(struct sr_core *core, uint64_t member, uint64_t bytes,
                                uint64_t total);
 void sr_core_info(const struct sr_core *core, struct sr_consensus_info *ret_info);

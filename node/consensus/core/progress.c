@@ -43,6 +43,16 @@ static uint64_t update_lag(struct sr_core *core, struct sr_core_peer *peer, uint
     return lag_ms;
 }
 
+/* After the transfer, a member takes about as long again to verify and index the snapshot. Those
+ * who wait for it must not take it for stuck, so the snapshot is reported until it is installed. */
+static void set_snapshot_progress(const struct sr_core_peer *peer, struct sr_member_progress *one)
+{
+    bool is_installing =
+        peer->snapshot_total == 0 && one->up && peer->catch_up.state == SR_CATCH_UP_SNAPSHOT;
+    one->snapshot_bytes = is_installing ? peer->retention.sent_bytes : peer->snapshot_bytes;
+    one->snapshot_total = is_installing ? peer->retention.sent_bytes : peer->snapshot_total;
+}
+
 static void add_member(struct sr_core *core, uint64_t member)
 {
     struct sr_core_progress *progress = &core->progress;
@@ -68,9 +78,8 @@ static void add_member(struct sr_core *core, uint64_t member)
                                     : peer->rollback.is_rolled_back || peer->lost != 0;
     one->match_index = raft_match_index(&core->raft, member, &match) == 0 ? match : 0;
     if (peer != NULL) {
-        one->snapshot_bytes = peer->snapshot_bytes;
         one->lag_ms = update_lag(core, peer, one->match_index);
-        one->snapshot_total = peer->snapshot_total;
+        set_snapshot_progress(peer, one);
     }
 }
 

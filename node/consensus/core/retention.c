@@ -8,12 +8,16 @@
  *   entry not in the log ─► SnapshotNeeded, sent every second ─► follower installs a snapshot
  *     the log is held from the local durable index                 │
  *         │                                                        ▼
- *         ├── size or time limit: hold aborted, start over     catches up from the snapshot index
+ *         ├── stalled or too large: aborted, start over        catches up from the snapshot index
  *         └── follower reaches the in-memory log: done ◄───────────┘
  *
  * The follower fetches the snapshot from this node after the hold starts, so there is no gap
- * between the snapshot and the held log. The hold is limited because it uses disk space. It is
- * ended when this node stops leading; the next leader determines for itself what a follower needs.
+ * between the snapshot and the held log. The hold is ended when this node stops leading; the next
+ * leader determines for itself what a follower needs.
+ *
+ * A hold is limited, because it uses disk space, and blocks the early removal of entries, on which
+ * the destruction of a key waits. Its limits grow with the snapshot. With fixed ones, a follower
+ * would start over forever once the state had reached a certain size.
  */
 #include <inttypes.h>
 
@@ -24,9 +28,9 @@
 /* The notification is repeated, because it can be lost, and the follower's transfer can fail. */
 #define NOTIFY_INTERVAL_MS 1000
 
-/* Returns the limit of a hold: a multiple of the normal retention, without overflow. The minimum
- * lets a transfer finish even if that retention is small. */
-static uint64_t bytes_max(const struct sr_core *core)
+/* Returns the size that any hold may have: a multiple of the normal retention, without overflow.
+ * The minimum lets a transfer finish even if that retention is small. */
+static uint64_t base_bytes(const struct sr_core *core)
 {
     uint64_t keep = core->options.log_retention_bytes;
     /* Only the simulator sets this, so that it can reach the limit with a small log. */
@@ -52,12 +56,12 @@ static void send_snapshot_needed(struct sr_core *core, struct sr_core_peer *peer
 void sr_core_retention_start(struct sr_core *core, struct sr_core_peer *peer, uint64_t needs)
 {
     struct sr_core_retention *retention = &peer->retention;
-    /* An existing hold keeps its index, which a running transfer may need, and its start time. */
+    /* An existing hold keeps its index, which a running transfer may need, and its progress. */
     if (retention->index == 0) {
         uint64_t durable = core->env.durable_index(core->env.arg);
         /* Any snapshot from now on includes the durable index. Index 0 would mean "no hold". */
         retention->index = durable == 0 ? 1 : durable;
-        retention->since_ms = core->now_ms;
+        retention->advanced_ms = retention->responded_ms = core->now_ms;
         sr_count(&core->metrics->followers_beyond_log, 1);
         sr_log(SR_LOG_WARN, "consensus", "follower needs a snapshot; holding the Raft log for it",
                "member=%016" PRIx64 " needs_index=%" PRIu64 " held_from=%" PRIu64, peer->id, needs,
@@ -72,20 +76,55 @@ static void end_retention(struct sr_core_peer *peer)
     peer->retention = (struct sr_core_retention){0};
 }
 
-/* The size limit protects the leader's disk. The time limit ends the hold for a follower that never
- * returns, even if few writes arrive. A hold also blocks the early removal of entries, on which the
- * destruction of a key waits. */
+/* Notes how far the follower has come, whose log matches up to @match. A transfer that starts again
+ * advances only when it passes the earlier ones, or one that always fails would never end the
+ * hold. */
+static void note_progress(struct sr_core *core, struct sr_core_peer *peer, uint64_t match)
+{
+    struct sr_core_retention *retention = &peer->retention;
+    if (sr_core_is_responsive(core, peer->id)) {
+        retention->responded_ms = core->now_ms;
+    }
+    if (peer->snapshot_bytes > retention->sent_bytes) {
+        retention->sent_bytes = peer->snapshot_bytes;
+        retention->advanced_ms = core->now_ms;
+    }
+    if (match > retention->index) {
+        retention->index = match;
+        retention->advanced_ms = core->now_ms;
+    }
+}
+
+/* The log may grow as large as the snapshot. Beyond that, writes are faster than the transfer, and
+ * the follower would never catch up. But that much disk space is not reserved for it. */
+static bool is_too_large(const struct sr_core *core, const struct sr_core_retention *retention,
+                         uint64_t bytes)
+{
+    return bytes > base_bytes(core) && (bytes > retention->sent_bytes || core->is_space_low);
+}
+
+/* The follower reports nothing while it verifies and indexes the snapshot, which takes time in
+ * proportion to its size. It gets that time only while it responds. */
+static bool is_stalled(const struct sr_core *core, const struct sr_core_retention *retention)
+{
+    uint64_t install_ms = retention->sent_bytes / (uint64_t)SR_SNAPSHOT_RATE_MIN * 1000;
+    return core->now_ms - retention->responded_ms > SR_SNAPSHOT_PIN_MS_MAX ||
+           core->now_ms - retention->advanced_ms > SR_SNAPSHOT_PIN_MS_MAX + install_ms;
+}
+
 static void abort_if_over_limit(struct sr_core *core, struct sr_core_peer *peer)
 {
-    uint64_t bytes = sr_log_samples_bytes_after(&core->samples, peer->retention.index);
-    uint64_t ms = core->now_ms - peer->retention.since_ms;
-    if (bytes <= bytes_max(core) && ms <= SR_SNAPSHOT_PIN_MS_MAX) {
+    const struct sr_core_retention *retention = &peer->retention;
+    uint64_t bytes = sr_log_samples_bytes_after(&core->samples, retention->index);
+    if (!is_too_large(core, retention, bytes) && !is_stalled(core, retention)) {
         return;
     }
     sr_count(&core->metrics->log_holds_aborted, 1);
     sr_log(SR_LOG_ERROR, "consensus",
            "follower did not catch up within the limits; releasing the Raft log held for it",
-           "member=%016" PRIx64 " held_bytes=%" PRIu64 " held_ms=%" PRIu64, peer->id, bytes, ms);
+           "member=%016" PRIx64 " held_bytes=%" PRIu64 " sent_bytes=%" PRIu64
+           " stalled_ms=%" PRIu64,
+           peer->id, bytes, retention->sent_bytes, core->now_ms - retention->advanced_ms);
     end_retention(peer);
     if (peer->catch_up.state == SR_CATCH_UP_SNAPSHOT) {
         /* A follower that still lacks the entries makes this fetch fail, which starts a new hold at
@@ -121,8 +160,8 @@ static void update_retention(struct sr_core *core, struct sr_core_peer *peer)
     /* The hold outlasts the transfer, because the follower then still needs the entries that were
      * written during it. If the follower has lost entries that it acknowledged, its match index
      * still includes them, and would end the hold before the transfer begins. */
-    if (peer->lost == 0 && raft_match_index(&core->raft, peer->id, &match) == 0 &&
-        is_in_memory(core, match)) {
+    bool has_match = peer->lost == 0 && raft_match_index(&core->raft, peer->id, &match) == 0;
+    if (has_match && is_in_memory(core, match)) {
         sr_log(SR_LOG_INFO, "consensus", "follower caught up after a snapshot",
                "member=%016" PRIx64 " index=%" PRIu64, peer->id, (uint64_t)match);
         sr_core_catch_up_stop(peer);
@@ -135,6 +174,7 @@ static void update_retention(struct sr_core *core, struct sr_core_peer *peer)
         core->now_ms - peer->retention.notified_ms >= NOTIFY_INTERVAL_MS) {
         repeat_notification(core, peer);
     }
+    note_progress(core, peer, has_match ? match : 0);
     abort_if_over_limit(core, peer);
 }
 

@@ -241,10 +241,11 @@ struct sr_core_catch_up {
 /* The log held while a follower receives and installs a snapshot: retention.c. Without it, the
  * follower could need another snapshot as soon as it had installed the first. */
 struct sr_core_retention {
-    uint64_t index; /* the log is held from here on; 0: no hold */
-    uint64_t needs; /* the first entry that the follower lacked */
-    /* The hold has a time limit, because the follower may never return. */
-    uint64_t since_ms;
+    uint64_t index;        /* the log is held from here on; 0: no hold */
+    uint64_t needs;        /* the first entry that the follower lacked */
+    uint64_t sent_bytes;   /* the most that any transfer has sent during this hold */
+    uint64_t advanced_ms;  /* when that or the index last grew */
+    uint64_t responded_ms; /* when the follower last responded, or else when the hold began */
     /* The request to fetch a snapshot is repeated, because it can be lost. */
     uint64_t notified_ms;
 };
@@ -497,6 +498,7 @@ struct sr_core {
      * leadership. */
     bool log_full;
     bool state_full;
+    bool is_space_low; /* the store rejects puts for lack of space */
     /* A leader leaves proposals and reads waiting, because its cluster may have been superseded. */
     bool is_suspended;
     /* Another member has reported that it leads and is not suspended. As the next leader, this node

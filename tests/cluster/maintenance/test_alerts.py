@@ -170,6 +170,29 @@ def test_each_alert_fires_only_for_the_affected_cluster(tmp_path):
         promtool("test", "rules", tmp_path / step)
 
 
+def test_alerts_about_long_work_scale_with_the_size(tmp_path):
+    """Both clusters take equally long, but one has 500 GB, and works at the usual rate."""
+    late = {"restore_test_duration_seconds": "12600", "scrub_completed_timestamp_seconds": "-500000"}
+    test = {
+        "interval": "1h",
+        "input_series": [
+            *series_of("small", {**late, "db_in_use_bytes": "5e9", "scrub_read_bytes_total": "0+1e8"}),
+            *series_of("large", {**late, "db_in_use_bytes": "5e11", "scrub_read_bytes_total": "0+3e10"}),
+        ],
+        "promql_expr_test": [
+            {
+                "expr": f'count by (cluster_id) (ALERTS{{alertstate="firing", alertname="Strongroom{alert}"}})',
+                "eval_time": "49h",
+                "exp_samples": [{"labels": '{cluster_id="small"}', "value": 1}],
+            }
+            for alert in ("RestoreTestSlow", "ScrubOverdue")
+        ],
+    }
+    path = tmp_path / "test"
+    path.write_text(json.dumps({"rule_files": [str(RULES)], "evaluation_interval": "1h", "tests": [test]}))
+    promtool("test", "rules", path)
+
+
 def test_each_alert_has_its_runbook():
     runbooks = "docs/operations/alerts.md"
     sections = dict(re.findall(r"^## (\w+)\n((?:(?!## ).*\n)+)", (ROOT / runbooks).read_text(), re.M))

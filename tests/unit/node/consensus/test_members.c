@@ -424,6 +424,115 @@ static void test_a_log_hold_is_aborted(void **state)
     finish();
 }
 
+/* A follower whose transfer of a snapshot the test controls. */
+struct transfer {
+    size_t leader;
+    size_t away;
+    struct sr_core *core; /* of the leader */
+    struct sr_core_retention *hold;
+};
+
+static bool is_fetching(struct sim *running)
+{
+    return running->nodes[(sim_leader(running) + 1) % 3].snapshot_from != 0;
+}
+
+/* The transfer does not end until snapshot_at_ns is set. */
+static struct transfer begin_transfer(void)
+{
+    short_log(3, 3, 2000);
+    size_t leader = sim_leader(&sim);
+    size_t away = (leader + 1) % 3;
+    struct sr_core *core = sim.nodes[leader].core;
+    sim_crash(&sim, away);
+    write_some(leader, 100);
+    join(away);
+    assert_true(sim_run(&sim, 5000, is_fetching));
+    sim.nodes[away].snapshot_at_ns = UINT64_MAX;
+    return (struct transfer){leader, away, core, &sr_core_peer(core, away + 1)->retention};
+}
+
+static void report_sent(const struct transfer *transfer, uint64_t bytes)
+{
+    sr_core_snapshot_progress(transfer->core, transfer->away + 1, bytes, 2 * bytes);
+    sim_run(&sim, 200, NULL);
+}
+
+/* Lets @ms pass for the hold alone, because simulating hours would take too long. */
+static void age_hold(const struct transfer *transfer, uint64_t ms)
+{
+    transfer->hold->advanced_ms -= ms;
+    transfer->hold->responded_ms -= ms;
+    sim_run(&sim, 200, NULL);
+}
+
+static bool is_aborted(const struct transfer *transfer)
+{
+    return sr_counter_read(&sim.nodes[transfer->leader].metrics.log_holds_aborted) > 0;
+}
+
+static uint64_t reported_total(const struct transfer *transfer)
+{
+    struct sr_member_progress members[SR_MEMBERS_MAX];
+    uint64_t at_ms = 0;
+    sim_run(&sim, 1200, NULL);
+    assert_int_equal(sr_core_progress(transfer->core, members, &at_ms), 3);
+    assert_int_equal(members[transfer->away].id, transfer->away + 1);
+    return members[transfer->away].snapshot_total;
+}
+
+/* The transfer takes ten hours, and the installation a day. The log far exceeds its base limit. */
+static void test_a_large_snapshot_is_not_abandoned(void **state)
+{
+    (void)state;
+    struct transfer transfer = begin_transfer();
+    for (uint64_t hours = 1; hours <= 10; hours++) {
+        report_sent(&transfer, hours * 50 << 30);
+        write_some(transfer.leader, 30);
+        age_hold(&transfer, SR_SNAPSHOT_PIN_MS_MAX / 2);
+    }
+    assert_true(sr_log_samples_bytes_after(&transfer.core->samples, transfer.hold->index) > 4000);
+    report_sent(&transfer, 0);
+    age_hold(&transfer, 12 * SR_SNAPSHOT_PIN_MS_MAX);
+    assert_int_equal(reported_total(&transfer), UINT64_C(500) << 30);
+
+    sim.nodes[transfer.away].snapshot_at_ns = sim.now_ns;
+    assert_true(sim_run(&sim, 20000, converged));
+    assert_false(is_aborted(&transfer));
+    assert_int_equal(sim.nodes[transfer.away].snapshots_installed, 1);
+    assert_int_equal(reported_total(&transfer), 0);
+    finish();
+}
+
+static void test_a_large_snapshot_does_not_hold_the_log_forever(void **state)
+{
+    (void)state;
+    enum { FAILS_REPEATEDLY, DIES, FILLS_THE_DISK, CAUSES };
+    for (int cause = 0; cause < CAUSES; cause++) {
+        struct transfer transfer = begin_transfer();
+        report_sent(&transfer, (uint64_t)SR_SNAPSHOT_RATE_MIN * SR_SNAPSHOT_PIN_MS_MAX / 1000);
+        write_some(transfer.leader, 300);
+        age_hold(&transfer, SR_SNAPSHOT_PIN_MS_MAX / 4);
+        assert_false(is_aborted(&transfer));
+        if (cause == FAILS_REPEATEDLY) {
+            for (uint64_t i = 1; i <= 4; i++) {
+                report_sent(&transfer, i << 20);
+                age_hold(&transfer, SR_SNAPSHOT_PIN_MS_MAX / 2);
+            }
+        } else if (cause == DIES) {
+            sim_crash(&sim, transfer.away);
+            sim_run(&sim, 2000, NULL);
+            age_hold(&transfer, SR_SNAPSHOT_PIN_MS_MAX);
+        } else {
+            sr_core_space_low(transfer.core, true);
+            sim_run(&sim, 200, NULL);
+        }
+        assert_true(is_aborted(&transfer));
+        sim.nodes[transfer.away].snapshot_from = 0; /* the next transfer succeeds */
+        finish();
+    }
+}
+
 /* ---- Guards ---- */
 
 static bool cut[SIM_NODES_MAX][SIM_NODES_MAX];     /* everything */
@@ -705,6 +814,8 @@ int main(void)
         cmocka_unit_test(test_an_impaired_follower_is_not_caught_up),
         cmocka_unit_test(test_a_node_joins_with_a_snapshot),
         cmocka_unit_test(test_a_log_hold_is_aborted),
+        cmocka_unit_test(test_a_large_snapshot_is_not_abandoned),
+        cmocka_unit_test(test_a_large_snapshot_does_not_hold_the_log_forever),
         cmocka_unit_test(test_change_term),
         cmocka_unit_test(test_sole_term),
         cmocka_unit_test(test_learner_votes),
