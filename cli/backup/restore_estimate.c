@@ -13,14 +13,23 @@
 
 /* Measured on two cores of a Xeon without SHA instructions. Once records are being stored, only the
  * ratios matter. */
-static const struct {
+static const struct cost {
     double ns_per_byte;
     double ns_per_version;
 } costs[SR_STAGING_PHASES] = {
     [SR_STAGING_DOWNLOAD] = {4, 0},     [SR_STAGING_RECORDS] = {4, 3000},
     [SR_STAGING_KEY_INDEX] = {0, 1800}, [SR_STAGING_VERIFY] = {1, 1500},
-    [SR_STAGING_SUBJECTS] = {2, 2500},  [SR_STAGING_INDEXES] = {5, 15000},
+    [SR_STAGING_SUBJECTS] = {0, 300},   [SR_STAGING_INDEXES] = {0, 7000},
 };
+/* What the verification takes in addition, because it also decrypts values and derives entries. */
+static const struct cost subjects_cost = {1, 500};
+static const struct cost indexes_cost = {3, 7000};
+
+static double seconds_of(struct cost cost, struct restore_work work)
+{
+    return (cost.ns_per_byte * (double)work.bytes + cost.ns_per_version * (double)work.versions) /
+           1e9;
+}
 
 struct restore_estimate restore_estimate_of(struct restore_work work)
 {
@@ -28,11 +37,12 @@ struct restore_estimate restore_estimate_of(struct restore_work work)
     for (int phase = 0; phase < SR_STAGING_PHASES; phase++) {
         if ((phase != SR_STAGING_SUBJECTS || work.has_subjects) &&
             (phase != SR_STAGING_INDEXES || work.has_indexes)) {
-            estimate.nominal_s[phase] = (costs[phase].ns_per_byte * (double)work.bytes +
-                                         costs[phase].ns_per_version * (double)work.versions) /
-                                        1e9;
+            estimate.nominal_s[phase] = seconds_of(costs[phase], work);
         }
     }
+    estimate.nominal_s[SR_STAGING_VERIFY] +=
+        (work.has_subjects ? seconds_of(subjects_cost, work) : 0) +
+        (work.has_indexes ? seconds_of(indexes_cost, work) : 0);
     return estimate;
 }
 

@@ -165,8 +165,4 @@ SR_DEFINE_AUTO_PTR(sr_snapshot_writer_close, struct sr_snapshot_writer *);
  * does. */
 int sr_snapshot_scrub(struct sr_store *store, uint64_t *ret_bytes, struct sr_err *err);
 
-/* Read all of @store through a reader. SR_CORRUPT: the content hash is not @content. */
-int sr_snapshot_verify(struct sr_store *store, const uint8_t content[SR_SNAPSHOT_HASH_BYTES],
-                       sr_snapshot_throttle_fn *throttle, void *arg, struct sr_err *err);
-
 #endif

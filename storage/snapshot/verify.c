@@ -1,10 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
  * Reads an entire store through a snapshot reader and discards the data, to verify that it is
- * complete and authentic, or that it matches an expected hash.
+ * complete and authentic.
  */
-#include <string.h>
-
 #include "storage/snapshot/snapshot.h"
 
 int sr_snapshot_scrub(struct sr_store *store, uint64_t *ret_bytes, struct sr_err *err)
@@ -17,25 +15,6 @@ int sr_snapshot_scrub(struct sr_store *store, uint64_t *ret_bytes, struct sr_err
     while (!chunk.last) {
         SR_TRY(sr_snapshot_reader_next(reader, &chunk, err));
         *ret_bytes += chunk.data.size;
-    }
-    return SR_OK;
-}
-
-int sr_snapshot_verify(struct sr_store *store, const uint8_t content[SR_SNAPSHOT_HASH_BYTES],
-                       sr_snapshot_throttle_fn *throttle, void *arg, struct sr_err *err)
-{
-    SR_AUTO_PTR(sr_snapshot_reader_close) struct sr_snapshot_reader *reader = NULL;
-    struct sr_snapshot_chunk chunk = {0};
-    SR_TRY(sr_snapshot_reader_open(store, &reader, err));
-
-    while (!chunk.last) {
-        SR_TRY(sr_snapshot_reader_next(reader, &chunk, err));
-        if (throttle != NULL && !throttle(arg, chunk.data.size)) {
-            return sr_err_set(err, SR_CLOSED, "verification canceled");
-        }
-    }
-    if (memcmp(chunk.content, content, SR_SNAPSHOT_HASH_BYTES) != 0) {
-        return sr_err_set(err, SR_CORRUPT, "the data read back does not match what was staged");
     }
     return SR_OK;
 }

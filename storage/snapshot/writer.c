@@ -5,7 +5,8 @@
  * chunks since the last flush are resent, and none is stored twice.
  *
  *    put ──► memtable ──(when full, before a chunk that starts a revision)──► flush, position
- *    finish ──► index by key ──► last flush, with the point as its state ──► reopen ──► verify
+ *    finish ──► index by key ──► last flush, with the point as its state ──► reopen
+ *           ──► read back, and derive the entries of the indexes in the same pass
  *
  *    meta "incoming"   position (SR_SNAPSHOT_POSITION_BYTES), then the header's chunk
  *
@@ -25,7 +26,6 @@
 #include "storage/snapshot/leases.h"
 #include "storage/snapshot/writer_impl.h"
 #include "storage/sort/sorter.h"
-#include "storage/state/index/rebuild.h"
 #include "storage/state/state.h"
 
 /* The size of a transaction, and thus the most work that a crash can lose. */
@@ -599,30 +599,6 @@ static int set_state(struct sr_snapshot_writer *writer, struct sr_err *err)
     return sr_snapshot_writer_set_state(writer, &header, NULL, err);
 }
 
-struct readback {
-    struct sr_snapshot_writer *writer;
-    uint64_t bytes;
-};
-
-static bool on_chunk_read(void *arg, size_t bytes)
-{
-    struct readback *readback = arg;
-    struct sr_snapshot_writer *writer = readback->writer;
-
-    readback->bytes += bytes;
-    sr_staging_report(&writer->progress, SR_STAGING_VERIFY, readback->bytes,
-                      writer->position.bytes);
-    return sr_snapshot_writer_proceed(writer, bytes);
-}
-
-static int read_back(void *arg, struct sr_err *err)
-{
-    struct readback readback = {.writer = arg};
-
-    return sr_snapshot_verify(readback.writer->store, readback.writer->expected, on_chunk_read,
-                              &readback, err);
-}
-
 static int flush_all(struct sr_snapshot_writer *writer, struct sr_err *err)
 {
     SR_TRY(sr_snapshot_writer_build_index(writer, err));
@@ -645,16 +621,11 @@ int sr_snapshot_writer_finish(struct sr_snapshot_writer *writer, struct sr_err *
         writer->failed = status != SR_NO_SPACE;
         return sr_err_prefix(err, "stage snapshot");
     }
-    status = sr_snapshot_writer_verify(writer, writer->position.versions, read_back, writer, err);
+    status = sr_snapshot_writer_sync(writer, writer->position.versions, err);
     writer->failed = status != SR_OK;
     SR_TRY_PREFIX(status, err, "stage snapshot");
-    const struct sr_indexes_rebuild_options rebuild = {
-        .uses_all_cores = writer->options.throttle == NULL,
-        .proceed = sr_snapshot_writer_proceed,
-        .progress = sr_snapshot_writer_report_indexes,
-        .arg = writer};
-    status = sr_indexes_rebuild(writer->store, &rebuild, err);
+    status = sr_snapshot_writer_read_back(writer, err);
     writer->failed = status != SR_OK && status != SR_NO_SPACE;
-    SR_TRY_PREFIX(status, err, "stage snapshot: build indexes");
+    SR_TRY_PREFIX(status, err, "stage snapshot");
     return SR_OK;
 }

@@ -6,6 +6,7 @@
  */
 #include <string.h>
 
+#include "base/check.h"
 #include "base/file.h"
 #include "base/thread.h"
 #include "proto/file_names.h"
@@ -41,12 +42,6 @@ static int check_count(const struct sr_snapshot_writer *writer, uint64_t version
     return SR_OK;
 }
 
-struct full_check {
-    struct sr_store *store;
-    int status;
-    struct sr_err err;
-};
-
 /* Runs the checks that opening the store has skipped. */
 static int check_fully(struct sr_store *store, struct sr_err *err)
 {
@@ -68,13 +63,14 @@ static int check_fully(struct sr_store *store, struct sr_err *err)
 
 static void *run_full_check(void *arg)
 {
-    struct full_check *check = arg;
+    struct sr_snapshot_writer *writer = arg;
 
-    check->status = check_fully(check->store, &check->err);
+    writer->check.err.status = check_fully(writer->store, &writer->check.err);
     return NULL;
 }
 
-static int sync_and_reopen(struct sr_snapshot_writer *writer, struct sr_err *err)
+int sr_snapshot_writer_sync(struct sr_snapshot_writer *writer, uint64_t versions,
+                            struct sr_err *err)
 {
     uint64_t bytes_max = writer->options.check_first_bytes_max;
     int code = writer->options.defers_sync ? mdb_env_sync(writer->store->lmdb.env, 1) : 0;
@@ -82,31 +78,36 @@ static int sync_and_reopen(struct sr_snapshot_writer *writer, struct sr_err *err
     if (code != 0) { /* never SR_NO_SPACE: a retry would not write the lost pages again */
         return sr_err_set(err, SR_IO, "sync the database: %s", mdb_strerror(code));
     }
-    return sr_snapshot_writer_reopen(writer, bytes_max != 0 ? bytes_max : CHECK_FIRST_BYTES_MAX,
-                                     err);
+    SR_TRY(
+        sr_snapshot_writer_reopen(writer, bytes_max != 0 ? bytes_max : CHECK_FIRST_BYTES_MAX, err));
+    return check_count(writer, versions, err);
 }
 
-int sr_snapshot_writer_verify(struct sr_snapshot_writer *writer, uint64_t versions,
-                              int (*read_back)(void *arg, struct sr_err *err), void *arg,
-                              struct sr_err *err)
+void sr_snapshot_writer_check_begin(struct sr_snapshot_writer *writer)
 {
-    SR_TRY(sync_and_reopen(writer, err));
-    struct full_check check = {.store = writer->store};
-    pthread_t thread;
+    struct sr_full_check *check = &writer->check;
 
-    SR_TRY(check_count(writer, versions, err));
+    sr_check(!check->is_running);
+    check->err = (struct sr_err){0};
     if (writer->store->lmdb.fully_checked) {
-        return read_back(arg, err);
+        return;
     }
-    if (sr_thread_start(&thread, "sr-snap-check", run_full_check, &check) != 0) {
-        SR_TRY(check_fully(writer->store, err));
-        return read_back(arg, err);
+    check->is_running =
+        sr_thread_start(&check->thread, "sr-snap-check", run_full_check, writer) == 0;
+    if (!check->is_running) {
+        (void)run_full_check(writer);
     }
-    int status = read_back(arg, err);
-    (void)pthread_join(thread, NULL);
-    SR_TRY(status);
-    if (check.status != SR_OK && err != NULL) {
-        *err = check.err;
+}
+
+int sr_snapshot_writer_check_end(struct sr_snapshot_writer *writer, struct sr_err *err)
+{
+    struct sr_full_check *check = &writer->check;
+
+    if (SR_TAKE(check->is_running)) {
+        sr_check(pthread_join(check->thread, NULL) == 0);
     }
-    return check.status;
+    if (check->err.status != SR_OK && err != NULL) {
+        *err = check->err;
+    }
+    return check->err.status;
 }

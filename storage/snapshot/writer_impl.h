@@ -13,6 +13,13 @@
 
 struct sr_sorter;
 
+/* The check of the pages of a large state, which runs while the records are read back. */
+struct sr_full_check {
+    bool is_running;
+    pthread_t thread;
+    struct sr_err err; /* its result, once the thread has exited */
+};
+
 struct sr_snapshot_writer {
     struct sr_snapshot_writer_options options; /* dir is owned */
     char *dir;
@@ -26,6 +33,7 @@ struct sr_snapshot_writer {
     bool failed;
     struct sr_sorter *headers;   /* of all flushed versions; NULL: they must be read from the log */
     const atomic_bool *stopping; /* cancels the long steps of finishing; may be NULL */
+    struct sr_full_check check;
     struct sr_staging_progress progress;
     const char *log_component; /* this and the next are for sr_snapshot_writer_log_progress */
     uint64_t logged_ms;
@@ -75,11 +83,18 @@ int sr_snapshot_writer_collect(struct sr_snapshot_writer *writer,
  * repeated after SR_NO_SPACE. SR_CLOSED: canceled. */
 int sr_snapshot_writer_build_index(struct sr_snapshot_writer *writer, struct sr_err *err);
 
-/* writer_check.c: syncs the flushed state, and opens it as a node would. Checks all its pages, and
- * that the index has @versions entries. Meanwhile it calls @read_back, which compares the content
- * of writer->store with what was put. */
-int sr_snapshot_writer_verify(struct sr_snapshot_writer *writer, uint64_t versions,
-                              int (*read_back)(void *arg, struct sr_err *err), void *arg,
-                              struct sr_err *err);
+/* writer_check.c: syncs the flushed state, opens it as a node would, and checks that the index has
+ * @versions entries. The pages of a small state are checked too. */
+int sr_snapshot_writer_sync(struct sr_snapshot_writer *writer, uint64_t versions,
+                            struct sr_err *err);
+/* Starts to check all pages and tables on another thread, unless opening has done that. The store
+ * must not change until the next function has returned. */
+void sr_snapshot_writer_check_begin(struct sr_snapshot_writer *writer);
+/* Waits for that check, if it is running, and returns its result. */
+int sr_snapshot_writer_check_end(struct sr_snapshot_writer *writer, struct sr_err *err);
+
+/* writer_read_back.c: compares the synced state with the snapshot, checks its pages, and builds its
+ * indexes. It can be repeated after SR_NO_SPACE. SR_CORRUPT. SR_CLOSED: canceled. */
+int sr_snapshot_writer_read_back(struct sr_snapshot_writer *writer, struct sr_err *err);
 
 #endif

@@ -38,7 +38,7 @@ WRAP(int, sr_indexes_rebuild,
       struct sr_err *err))
 {
     struct sr_indexes_rebuild_options small = *options;
-    small.memory_bytes = 100000;
+    small.memory_bytes = 48000;
     small.uses_all_cores = false;
     if (cut_arguments != NULL) {
         cut_after(datadir.path, cut_arguments[0], cut_arguments[1]);

@@ -5,10 +5,12 @@
  * 1. A full backup has the format of a snapshot, so a snapshot writer stores it.
  * 2. Incremental backups continue in the memtable of that writer's store, up to the bound: the
  *    requested revision or time, if any (staging_incremental.c).
- * 3. Finish builds the index by key, stores the final header, and reads everything back from disk
- *    (staging_verify.c).
- * 4. It then adds what the archives lack: later control rows, subject keys, and index entries. This
- *    comes last because it changes records, which then no longer match the archives.
+ * 3. Finish builds the index by key, stores the final header, and syncs.
+ * 4. It adds the later rules and the subject keys, which change no version of the archives.
+ * 5. One pass reads all versions back from disk (staging_verify.c), tests the subject keys
+ *    (staging_subjects.c), and derives the index entries (decision 0441).
+ * 6. It deletes the records of erased subjects, stores the entries, and adds the other control
+ *    rows. This comes last because it changes records, which then no longer match the archives.
  *
  * A control row is a fact about access, such as a user, a legal hold, or an erasure. Records can go
  * back in time, but those facts must not. A subject is a person whose records have their own key,
@@ -19,9 +21,9 @@
  * SR_NO_SPACE, sr_staged_put can be repeated, and so can sr_staged_finish until its final flush has
  * succeeded. sr_staged_put_all cannot, because it would begin its archive a second time.
  *
- * During the final flush, a pin keeps the versions that the new compact revision supersedes, so
- * that everything that was written can be read back and compared. The node that installs the
- * directory compacts it.
+ * From the final flush to step 6, a pin keeps the versions that the new compact revision
+ * supersedes, so that everything that was written can be read back and compared. The node that
+ * installs the directory compacts it.
  */
 #include "storage/backup/restore/staging.h"
 
@@ -45,6 +47,8 @@
 
 /* The entries of one database transaction. That is fewer than on a node, to save memory. */
 #define STAGED_ENTRIES_MAX 20000
+/* A database up to this size is always checked in full after the sweep. */
+#define RECHECK_BYTES_MAX ((uint64_t)64 * 1024 * 1024)
 
 /* ---- Open ---- */
 
@@ -77,7 +81,7 @@ int sr_staged_open(const struct sr_staged_options *options, struct sr_staged **r
     staged->hash = sr_statehash_new();
     sr_staged_sums_begin(staged);
     /* An interrupted restore builds the state again, so syncs before the end would only cost time.
-     * The verification syncs the database before it reads it back. */
+     * The database is synced before it is read back. */
     staged->options.writer.defers_sync = true;
     if (staged->options.writer.staged_entries_max == 0) {
         staged->options.writer.staged_entries_max = STAGED_ENTRIES_MAX;
@@ -100,10 +104,11 @@ void sr_staged_close(struct sr_staged *staged)
         return;
     }
     sr_staged_unpin(staged);
+    sr_staged_sweep_free(staged->sweep);
     sr_snapshot_writer_close(staged->writer);
     sr_statehash_free(staged->hash);
     EVP_CIPHER_CTX_free(staged->sum);
-    EVP_CIPHER_CTX_free(staged->readback_sum);
+    EVP_CIPHER_CTX_free(staged->read_back.sum);
     sr_buf_close(&staged->configuration);
     sr_buf_close(&staged->membership);
     sr_buf_wipe(&staged->audit_state);
@@ -441,11 +446,11 @@ static int check_leases(struct sr_store *store, struct sr_err *err)
 static int finish_state(struct sr_staged *staged, struct sr_err *err)
 {
     SR_TRY(flush_final_state(staged, err));
-    /* The verification closes and reopens the store, so the pin must end first. It flushes nothing,
-     * and so compacts nothing. */
+    /* The store is closed and reopened, so the pin must end first. That flushes nothing, and so
+     * compacts nothing. */
     sr_staged_unpin(staged);
-    return sr_snapshot_writer_verify(staged->writer, staged->versions, sr_staged_verify, staged,
-                                     err);
+    SR_TRY(sr_snapshot_writer_sync(staged->writer, staged->versions, err));
+    return sr_staged_verify_begin(staged, err);
 }
 
 /* The revision and the hash are those before update_state, because the caller compares them with a
@@ -476,8 +481,64 @@ static int complete_state(struct sr_staged *staged, struct sr_err *err)
     return finish_state(staged, err);
 }
 
-/* Adds what the archives lack to the verified state. Importing the subjects may reopen the store,
- * so writer->store is read again for each step. */
+static int begin_pass(void *arg, struct sr_err *err)
+{
+    const struct sr_staged *staged = arg;
+
+    (void)err;
+    sr_staging_report(&staged->options.progress, SR_STAGING_VERIFY, 0, 1);
+    sr_snapshot_writer_check_begin(staged->writer);
+    return SR_OK;
+}
+
+static int end_pass(void *arg, struct sr_err *err)
+{
+    struct sr_staged *staged = arg;
+    SR_TRY(sr_staged_verify_end(staged, err));
+    SR_TRY(sr_snapshot_writer_check_end(staged->writer, err));
+    SR_TRY(staged->sweep != NULL ? sr_staged_sweep(staged, err) : SR_OK);
+    sr_staged_unpin(staged);
+    return SR_OK;
+}
+
+/* Archives have only the definitions of indexes. The entries come from decrypted values, so the
+ * rebuild drives the pass that also verifies those. In a restore, records that violate an index
+ * fail only that index. */
+static int verify_and_index(struct sr_staged *staged, struct sr_err *err)
+{
+    struct sr_snapshot_writer *writer = staged->writer;
+    const struct sr_read_back read_back = {
+        .source = {.read = sr_staged_verify_some,
+                   .inspect = staged->sweep != NULL ? sr_staged_inspect : NULL,
+                   .arg = staged},
+        .begin = begin_pass,
+        .end = end_pass};
+    const struct sr_indexes_rebuild_options rebuild = {
+        .is_restore = true,
+        .uses_all_cores = staged->options.uses_all_cores,
+        .read_back = &read_back,
+        .proceed = sr_snapshot_writer_proceed,
+        .progress = sr_snapshot_writer_report_indexes,
+        .arg = writer};
+    int status = sr_indexes_rebuild(writer->store, &rebuild, err);
+    (void)sr_snapshot_writer_check_end(writer, NULL); /* after an error, it may still run */
+    return status;
+}
+
+/* Reads the subject keys back from the disk. The limit 0 checks every page of the database again.
+ * If no version was added or removed, the records and their index are still the pages that were
+ * just verified, so a large database gets the short check of a node's start. */
+static int reopen_with_keys(struct sr_staged *staged, struct sr_err *err)
+{
+    const struct sr_store *store = staged->writer->store;
+    bool is_unchanged = store->lmdb.digests.sums[SR_DIGEST_LOG] == staged->read_back.log_digest;
+
+    sr_staged_sweep_free(SR_TAKE(staged->sweep));
+    return sr_snapshot_writer_reopen(staged->writer, is_unchanged ? RECHECK_BYTES_MAX : 0, err);
+}
+
+/* Verifies the state, and adds what the archives lack. The store may be reopened, so writer->store
+ * is read again for each step. */
 static int update_state(struct sr_staged *staged, struct sr_err *err)
 {
     struct sr_snapshot_writer *writer = staged->writer;
@@ -497,12 +558,13 @@ static int update_state(struct sr_staged *staged, struct sr_err *err)
         SR_TRY(
             sr_control_install_select_purges(install, writer->store, staged->state.revision, err));
     }
-    /* Installing the rules flushes, and that would compact. But a subject that is newer than the
-     * stored keys gets its key only if the import finds one of its versions, and an earlier backup
-     * can need that key. The import ends the pin, and so does sr_staged_close after an error. */
+    /* Installing the rules flushes, and that would compact versions that have yet to be read back.
+     * Also, a subject that is newer than the stored keys gets its key only if the sweep finds one
+     * of its versions, and an earlier backup can need that key. The pin ends after the sweep, or in
+     * sr_staged_close after an error. */
     SR_TRY(sr_pin_begin(writer->store, &staged->pin, err));
     staged->pinned = true;
-    /* The order matters. The import of the subjects deletes erased records, for which it needs the
+    /* The order matters. The sweep deletes erased records, for which it needs the
      * latest holds and retention. The remaining rows in turn need the subject keys. */
     SR_TRY(sr_control_install_rules(install, writer->store, err));
     /* The restored policy may name only administrators whose keys are lost, or targets that no
@@ -512,18 +574,11 @@ static int update_state(struct sr_staged *staged, struct sr_err *err)
         SR_TRY(sr_store_flush_offline(writer->store, err));
     }
     SR_TRY(sr_staged_import_subjects(staged, err));
+    SR_TRY(verify_and_index(staged, err));
+    SR_TRY(staged->sweep != NULL ? reopen_with_keys(staged, err) : SR_OK);
     /* The keys also show who is hidden or erased. If they are incomplete, outdated, or distrusted,
      * the control rows correct them. */
     SR_TRY(sr_control_install_override_keys(install, writer->store, options->keys_doubts, err));
-    /* Archives have only the definitions of indexes. The entries come from decrypted values. In a
-     * restore, records that violate an index fail only that index. */
-    const struct sr_indexes_rebuild_options rebuild = {.is_restore = true,
-                                                       .uses_all_cores = options->uses_all_cores,
-                                                       .proceed = sr_snapshot_writer_proceed,
-                                                       .progress =
-                                                           sr_snapshot_writer_report_indexes,
-                                                       .arg = writer};
-    SR_TRY_PREFIX(sr_indexes_rebuild(writer->store, &rebuild, err), err, "build indexes");
     SR_TRY(sr_control_install_finish(install, writer->store, options->keys_point, &staged->merged,
                                      err));
     /* Only a new cluster has consumers of its change feed. A test of the backups has none. */

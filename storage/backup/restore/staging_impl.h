@@ -23,6 +23,7 @@
 #include "storage/mvcc/state_hash.h"
 #include "storage/snapshot/incremental_format.h"
 #include "storage/snapshot/writer_impl.h"
+#include "storage/state/index/derive.h"
 
 enum sr_staged_phase {
     SR_STAGED_EMPTY,       /* waits for a full backup */
@@ -32,6 +33,16 @@ enum sr_staged_phase {
     /* After an error in put, end, or finish that leaves the state invalid, and also after a
      * successful finish, which cannot be repeated. */
     SR_STAGED_FAILED
+};
+
+/* The progress of reading the versions back. */
+struct sr_staged_read_back {
+    EVP_CIPHER_CTX *sum;   /* as struct sr_staged has it for the versions that were put */
+    int64_t last_revision; /* later versions are the restore's own */
+    int64_t revision;      /* the next version is at or after (revision, sub) */
+    uint32_t sub;
+    uint64_t versions;   /* in the sum */
+    uint64_t log_digest; /* of the log table, when it had been read back */
 };
 
 struct sr_staged {
@@ -94,8 +105,8 @@ struct sr_staged {
      * digests of the archives cover only the input, and would not show a version that was changed
      * on its way into the database. */
     EVP_CIPHER_CTX *sum;
-    EVP_CIPHER_CTX *readback_sum; /* likewise, as they are read back */
-    uint64_t verified_digest;     /* of the log table, when it was read back */
+    struct sr_staged_read_back read_back;
+    struct sr_staged_sweep *sweep; /* NULL: not begun, or the state has no subjects */
 
     /* The incremental backup that is being put. */
     struct sr_incremental_info incremental;
@@ -129,20 +140,33 @@ int sr_staged_put_incremental(struct sr_staged *staged, const struct sr_snapshot
  * it. */
 int sr_staged_end_incremental(struct sr_staged *staged, struct sr_err *err);
 
-/* staging_subjects.c: give the verified state its subjects' keys, and delete the records of erased
- * subjects. SR_CORRUPT, SR_CLOSED, or the store's error. It cannot be repeated. It may reopen
- * writer->store, which invalidates earlier pointers to that. */
+/* staging_subjects.c: give the state its subjects' keys, and set staged->sweep if it has subjects.
+ * SR_CORRUPT, or the store's error. It cannot be repeated. */
 int sr_staged_import_subjects(struct sr_staged *staged, struct sr_err *err);
+/* The `inspect` of struct sr_derive_source, for the struct sr_staged @arg. Notes the versions that
+ * the sweep must visit. SR_NO_SPACE, SR_IO. */
+int sr_staged_inspect(void *arg, struct sr_view *view, const struct sr_event *event,
+                      bool is_readable, struct sr_err *err);
+/* Once all versions have been inspected: delete the records of erased subjects, complete the table
+ * of keys, and start a new epoch. SR_CORRUPT, SR_CLOSED, or the store's error. It cannot be
+ * repeated. */
+int sr_staged_sweep(struct sr_staged *staged, struct sr_err *err);
+void sr_staged_sweep_free(struct sr_staged_sweep *sweep); /* accepts NULL */
 
 /* staging_verify.c: set up both sums. */
 void sr_staged_sums_begin(struct sr_staged *staged);
 /* Add @size bytes of packed versions to staged->sum. SR_CRYPTO. */
 int sr_staged_sum(struct sr_staged *staged, const void *data, size_t size, struct sr_err *err);
-/* Read all versions of the struct sr_staged @arg back from disk and compare them with what was put.
- * Then read everything else that a snapshot would need. SR_CORRUPT, SR_CRYPTO, SR_CLOSED, or the
- * store's error. It is a callback of sr_snapshot_writer_verify, and cannot be repeated, because it
+/* The next three verify the synced and reopened store. They fail with SR_CORRUPT, SR_CRYPTO,
+ * SR_CLOSED, or the store's error. The first reads everything but the versions, and must precede
+ * any change of the store. */
+int sr_staged_verify_begin(struct sr_staged *staged, struct sr_err *err);
+/* The `read` of struct sr_derive_source, for the pinned struct sr_staged @arg. */
+int sr_staged_verify_some(void *arg, struct sr_view *view, struct sr_derive_batch *batch,
+                          struct sr_err *err);
+/* Compares the versions that were read with those that were put. It cannot be repeated, because it
  * finalizes both sums. */
-int sr_staged_verify(void *arg, struct sr_err *err);
+int sr_staged_verify_end(struct sr_staged *staged, struct sr_err *err);
 
 /* Ends the pin of @staged, if it has one. Flushes can then compact again. */
 static inline void sr_staged_unpin(struct sr_staged *staged)

@@ -7,9 +7,10 @@
  * backups cannot be changed. The keys are stored apart from the archives and are usually newer, so
  * the archives can have records that no client may read any longer.
  *
- * This runs after the state has been verified against the archives, because it changes records:
+ * The pass that reads the state back also decrypts every encrypted version. It must not change the
+ * store, so it only notes the few versions that need more. The *sweep* then visits those:
  *
- *   import the subject keys ──► decrypt every encrypted version ──► drop later subjects
+ *   import the subject keys ──► inspect all versions, and sweep ──► drop later subjects
  *                                  ├─ its subject is newer than the keys: add a row for it
  *                                  ├─ erased: delete the record, if it is live
  *                                  └─ no key decrypts it: fail
@@ -21,6 +22,7 @@
  */
 #include <inttypes.h>
 
+#include "base/alloc.h"
 #include "base/check.h"
 #include "base/secret.h"
 #include "proto/rejection.h"
@@ -38,10 +40,11 @@
 #define BATCH_EVENTS 20000
 /* How long such a batch may take before compaction resumes. */
 #define BATCH_SECONDS_MAX 600
-/* A database up to this size is always checked in full after the sweep. */
-#define RECHECK_BYTES_MAX ((uint64_t)64 * 1024 * 1024)
+/* The memory for sorting the noted versions. */
+#define NOTED_MEMORY_BYTES ((size_t)2 * 1024 * 1024)
+#define POSITION_BYTES     12
 
-struct sweep {
+struct sr_staged_sweep {
     struct sr_staged *staged;
     struct sr_store *store;
     struct sr_subject_patterns patterns;
@@ -55,14 +58,16 @@ struct sweep {
     struct sr_buf to_purge;
     struct sr_buf to_mark; /* erased subjects that need a marker, each preceded by its size u16 */
 
-    int64_t revision; /* the next version is at or after (revision, sub) */
-    uint32_t sub;
-    uint64_t versions; /* before that position */
+    pthread_mutex_t mutex; /* guards `noted` while versions are inspected */
+    /* The revision u64 and the sub u32 of each version to visit. There can be any number, as after
+     * the loss of all keys. */
+    struct sr_sorter *noted;
+    uint64_t visited;
 };
 
 /* The erasure state that comes with the keys replaces that of the archive, which may be older. If
  * the keys are lost, the patterns continue with a random epoch key. */
-static int import_keys(struct sweep *sweep, struct sr_bytes keys, struct sr_err *err)
+static int import_keys(struct sr_staged_sweep *sweep, struct sr_bytes keys, struct sr_err *err)
 {
     struct sr_store *store = sweep->store;
     struct sr_reader reader = sr_reader_of(keys.data, keys.size);
@@ -91,10 +96,48 @@ static int import_keys(struct sweep *sweep, struct sr_bytes keys, struct sr_err 
         err);
 }
 
+/* Whether the sweep could change anything for the stored version @event. It cannot if the
+ * subject's key has decrypted that, and if its row already shows that it is in use. */
+static bool needs_visit(const struct sr_staged_sweep *sweep, struct sr_view *view,
+                        const struct sr_event *event, bool is_readable)
+{
+    if (!event->version.encrypted) {
+        return !event->version.tombstone &&
+               sr_subject_patterns_match(&sweep->patterns, event->key, UINT32_MAX) > 0;
+    }
+    struct sr_subject subject = sr_subject_of(sr_view_cipher(view), event->key, event->value);
+    struct sr_subject_info info = sr_subjects_info(sweep->store->subjects, subject.id);
+    return !is_readable || !info.has_key || info.unused != SR_SUBJECT_IN_USE ||
+           info.created > event->version.mod_revision;
+}
+
+int sr_staged_inspect(void *arg, struct sr_view *view, const struct sr_event *event,
+                      bool is_readable, struct sr_err *err)
+{
+    struct sr_staged_sweep *sweep = ((struct sr_staged *)arg)->sweep;
+    if (!needs_visit(sweep, view, event, is_readable)) {
+        return SR_OK;
+    }
+    uint8_t position[POSITION_BYTES];
+    sr_put_u64(position, (uint64_t)event->version.mod_revision);
+    sr_put_u32(position + 8, event->version.sub);
+    pthread_mutex_lock(&sweep->mutex);
+    /* A failed sorter takes no more items. The first error ends the pass anyway. */
+    int status = sweep->noted == NULL
+                     ? SR_OK
+                     : sr_sorter_add(sweep->noted, 0, (struct sr_bytes){position, sizeof(position)},
+                                     (struct sr_bytes){0}, err);
+    if (status != SR_OK) {
+        sr_sorter_free(SR_TAKE(sweep->noted));
+    }
+    pthread_mutex_unlock(&sweep->mutex);
+    return status;
+}
+
 /* Returns SR_OK if the version may stay, SR_NOT_FOUND if its subject is erased, and SR_KEY if it is
  * keyless. An unencrypted value of a subject was written before its pattern existed, and so is
  * older than any erasure of that subject. */
-static int check_version(struct sweep *sweep, const struct sr_events *event)
+static int check_version(struct sr_staged_sweep *sweep, const struct sr_events *event)
 {
     struct sr_subject_cipher *cipher = sr_view_cipher(event->view);
     struct sr_subjects *table = sweep->store->subjects;
@@ -102,8 +145,7 @@ static int check_version(struct sweep *sweep, const struct sr_events *event)
         /* UINT32_MAX selects the patterns of all epochs, including those added after this write. */
         struct sr_bytes prefix = {
             event->key.data, sr_subject_patterns_match(&sweep->patterns, event->key, UINT32_MAX)};
-        /* The record belongs to no subject, or the version has no value to remove. That includes
-         * the deletions of this sweep, which it reads too. */
+        /* The record belongs to no subject, or the version has no value to remove. */
         if (prefix.size == 0 || event->version.tombstone) {
             return SR_OK;
         }
@@ -117,8 +159,7 @@ static int check_version(struct sweep *sweep, const struct sr_events *event)
     }
     struct sr_subject subject = sr_subject_of(cipher, event->key, event->value);
     sr_buf_reserve(&sweep->plain, event->value.size);
-    /* The plaintext is not used. Decrypting shows that the key is the right one, so that the
-     * restore fails, and not a client's later read. */
+    /* The plaintext is not used. The status shows whether the subject is erased or keyless. */
     SR_TRY(sr_subject_decrypt(cipher, event->key, event->value, sweep->plain.data, NULL));
     /* A full table cannot store the derived key, which begin_epoch would then make unobtainable. */
     if (!sr_subjects_has_space(table, subject.id)) {
@@ -135,7 +176,7 @@ static int check_version(struct sweep *sweep, const struct sr_events *event)
 /* Notes a purge for a version that has no key, if a retention or a legal hold would
  * keep it through compactions. The purge ends at the next version of its record, which may be
  * readable, and must stay. @is_lost: it has a later version. */
-static int note_purge(struct sweep *sweep, const struct sr_events *event, bool is_lost,
+static int note_purge(struct sr_staged_sweep *sweep, const struct sr_events *event, bool is_lost,
                       struct sr_err *err)
 {
     SR_AUTO(sr_retention_close) struct sr_retention retention = sr_view_retention(event->view);
@@ -160,7 +201,7 @@ static int note_purge(struct sweep *sweep, const struct sr_events *event, bool i
 
 /* Starts with the newest version, whose marker also covers the older ones. A key thus gets at most
  * one marker in this revision, which must not change any key twice. */
-static int purge_keys(struct sweep *sweep, struct sr_change *change, struct sr_err *err)
+static int purge_keys(struct sr_staged_sweep *sweep, struct sr_change *change, struct sr_err *err)
 {
     for (size_t end = sweep->to_purge.size; end > 0;) {
         const uint8_t *trailer = sweep->to_purge.data + end - (4 + 8);
@@ -179,7 +220,7 @@ static int purge_keys(struct sweep *sweep, struct sr_change *change, struct sr_e
 
 /* Notes that the subject of an erased version needs the marker of its erasure, unless the restored
  * history has that. A retention would otherwise keep the version forever. */
-static int note_erasure(struct sweep *sweep, const struct sr_events *event, bool is_live,
+static int note_erasure(struct sr_staged_sweep *sweep, const struct sr_events *event, bool is_live,
                         struct sr_err *err)
 {
     struct sr_bytes subject = {event->key.data,
@@ -196,7 +237,8 @@ static int note_erasure(struct sweep *sweep, const struct sr_events *event, bool
 }
 
 /* A subject is listed for each of its versions, but a revision must not change a key twice. */
-static int mark_erasures(struct sweep *sweep, struct sr_change *change, struct sr_err *err)
+static int mark_erasures(struct sr_staged_sweep *sweep, struct sr_change *change,
+                         struct sr_err *err)
 {
     struct sr_reader reader = sr_reader_of(sweep->to_mark.data, sweep->to_mark.size);
     while (sr_reader_left(&reader) > 0) {
@@ -213,7 +255,8 @@ static int mark_erasures(struct sweep *sweep, struct sr_change *change, struct s
 }
 
 /* The unencrypted version @event keeps no key in use, but the date of its subject needs one. */
-static int keep_date(struct sweep *sweep, const struct sr_events *event, struct sr_err *err)
+static int keep_date(struct sr_staged_sweep *sweep, const struct sr_events *event,
+                     struct sr_err *err)
 {
     struct sr_bytes subject = {event->key.data,
                                sr_subject_patterns_match(&sweep->patterns, event->key, UINT32_MAX)};
@@ -223,7 +266,8 @@ static int keep_date(struct sweep *sweep, const struct sr_events *event, struct 
     return sr_retain_until_keep_key(event->view, subject, sweep->staged->state.revision, err);
 }
 
-static int visit_version(struct sweep *sweep, const struct sr_events *event, struct sr_err *err)
+static int visit_version(struct sr_staged_sweep *sweep, const struct sr_events *event,
+                         struct sr_err *err)
 {
     struct sr_version live;
     int result = check_version(sweep, event);
@@ -252,23 +296,28 @@ static int visit_version(struct sweep *sweep, const struct sr_events *event, str
                             : note_erasure(sweep, event, is_live, err);
 }
 
-static int visit_versions(struct sweep *sweep, struct sr_events *events, struct sr_work *work,
-                          struct sr_err *err)
+static int visit_next(struct sr_staged_sweep *sweep, struct sr_view *view, struct sr_err *err)
 {
-    for (;;) {
-        SR_TRY(sr_events_next(events, work, err));
-        SR_TRY(visit_version(sweep, events, err));
-        sweep->versions++;
-    }
+    struct sr_bytes position;
+    struct sr_bytes unused;
+    SR_TRY(sr_sorter_next(sweep->noted, &position, &unused, err));
+    const int64_t revision = (int64_t)sr_get_u64(position.data);
+    const uint32_t sub = sr_get_u32(position.data + 8);
+    SR_AUTO(sr_events_close) struct sr_events events;
+    sr_events_open(&events, view, revision, sub, NULL);
+    int status = sr_events_next(&events, &(struct sr_work){.left = SIZE_MAX}, err);
+    SR_TRY(status == SR_NOT_FOUND ? SR_OK : status);
+    /* The pin keeps every version, unless it has expired. */
+    bool is_found =
+        status == SR_OK && events.version.mod_revision == revision && events.version.sub == sub;
+    sweep->visited++;
+    return is_found ? visit_version(sweep, &events, err) : SR_OK;
 }
 
-/* SR_AGAIN: there is more. */
-static int read_batch(struct sweep *sweep, struct sr_err *err)
+static int visit_batch(struct sr_staged_sweep *sweep, struct sr_err *err)
 {
     const atomic_bool *stopping = sweep->staged->options.stopping;
-    struct sr_work work = {.left = BATCH_EVENTS};
-    struct sr_view *view = NULL;
-    struct sr_events events;
+    SR_AUTO_PTR(sr_view_close) struct sr_view *view = NULL;
     if (stopping != NULL && atomic_load(stopping)) {
         return sr_err_set(err, SR_CLOSED, "canceled");
     }
@@ -276,16 +325,13 @@ static int read_batch(struct sweep *sweep, struct sr_err *err)
     sr_pin_extend(sweep->store, &sweep->staged->pin,
                   (size_t)SR_SNAPSHOT_RATE_MIN * BATCH_SECONDS_MAX);
     SR_TRY(sr_view_open(sweep->store, &view, err));
-    sr_events_open(&events, view, sweep->revision, sweep->sub, NULL);
-    int status = visit_versions(sweep, &events, &work, err);
-    sweep->revision = events.revision;
-    sweep->sub = events.sub;
-    sr_events_close(&events);
-    sr_view_close(view);
-    return status == SR_NOT_FOUND ? SR_OK : status;
+    for (unsigned i = 0; i < BATCH_EVENTS && sweep->visited < sr_sorter_count(sweep->noted); i++) {
+        SR_TRY(visit_next(sweep, view, err));
+    }
+    return SR_OK;
 }
 
-static int audit_deletion(struct sweep *sweep, const char *cause, struct sr_buf *keys,
+static int audit_deletion(struct sr_staged_sweep *sweep, const char *cause, struct sr_buf *keys,
                           struct sr_err *err)
 {
     int status = sr_audit_record_deletion(sweep->store, &sweep->staged->options.origin, cause,
@@ -294,8 +340,9 @@ static int audit_deletion(struct sweep *sweep, const char *cause, struct sr_buf 
     return status;
 }
 
-static int delete_keys(struct sweep *sweep, struct sr_reader *reader, struct sr_change *change,
-                       Etcdserverpb__DeleteRangeRequest *request, struct sr_err *err)
+static int delete_keys(struct sr_staged_sweep *sweep, struct sr_reader *reader,
+                       struct sr_change *change, Etcdserverpb__DeleteRangeRequest *request,
+                       struct sr_err *err)
 {
     struct sr_reply ignored = {0};
     while (sr_reader_left(reader) > 0) {
@@ -307,7 +354,7 @@ static int delete_keys(struct sweep *sweep, struct sr_reader *reader, struct sr_
     return SR_OK;
 }
 
-static int delete_pending(struct sweep *sweep, struct sr_err *err)
+static int delete_pending(struct sr_staged_sweep *sweep, struct sr_err *err)
 {
     struct sr_reader reader = sr_reader_of(sweep->to_delete.data, sweep->to_delete.size);
     struct sr_change change = sr_change_begin(sweep->store, sweep->staged->hash);
@@ -327,15 +374,14 @@ static int delete_pending(struct sweep *sweep, struct sr_err *err)
     return sr_store_flush_offline(sweep->store, err);
 }
 
-static int sweep_versions(struct sweep *sweep, struct sr_err *err)
+static int sweep_versions(struct sr_staged_sweep *sweep, struct sr_err *err)
 {
+    SR_TRY(sr_sorter_finish(sweep->noted, err));
     for (bool more = true; more;) {
-        sr_staging_report(&sweep->staged->options.progress, SR_STAGING_SUBJECTS, sweep->versions,
-                          sweep->staged->versions);
-        int status = read_batch(sweep, err);
-        more = status == SR_AGAIN;
-        status = more ? SR_OK : status;
-        SR_TRY(status);
+        sr_staging_report(&sweep->staged->options.progress, SR_STAGING_SUBJECTS, sweep->visited,
+                          sr_sorter_count(sweep->noted) + 1);
+        SR_TRY(visit_batch(sweep, err));
+        more = sweep->visited < sr_sorter_count(sweep->noted);
         /* Deleting in batches bounds the memory, and the size of each revision. */
         if (!more || sweep->to_delete.size + sweep->to_purge.size + sweep->to_mark.size >
                          SR_SNAPSHOT_CHUNK_FILL) {
@@ -364,7 +410,7 @@ static int sweep_versions(struct sweep *sweep, struct sr_err *err)
  * erasure or a request for one stays, because those must not roll back. The old cluster may also
  * have marked a subject as unused, in order to drop its key later. This earlier state can still
  * have its records, so that mark is reset. */
-static void drop_later_subjects(const struct sweep *sweep)
+static void drop_later_subjects(const struct sr_staged_sweep *sweep)
 {
     struct sr_store *store = sweep->store;
     int64_t restored = sweep->staged->state.revision;
@@ -387,7 +433,7 @@ static void drop_later_subjects(const struct sweep *sweep)
 
 /* Starts an epoch with a fresh random key. The keys of new subjects are derived from the epoch key,
  * so the old cluster's disks would otherwise reveal them, even after an erasure. */
-static int begin_epoch(struct sweep *sweep, struct sr_err *err)
+static int begin_epoch(struct sr_staged_sweep *sweep, struct sr_err *err)
 {
     Strongroom__ErasureConfigure configure = STRONGROOM__ERASURE_CONFIGURE__INIT;
     Strongroom__ErasureChange command = {
@@ -406,43 +452,56 @@ static int begin_epoch(struct sweep *sweep, struct sr_err *err)
     return sr_store_flush_offline(sweep->store, err);
 }
 
-static void sweep_close(struct sweep *sweep)
+void sr_staged_sweep_free(struct sr_staged_sweep *sweep)
 {
+    if (sweep == NULL) {
+        return;
+    }
     sr_buf_wipe(&sweep->plain);
     sr_buf_wipe(&sweep->to_delete);
     sr_buf_wipe(&sweep->to_purge);
     sr_buf_wipe(&sweep->to_mark);
     sr_buf_wipe(&sweep->erased);
     sr_buf_wipe(&sweep->keyless);
+    sr_sorter_free(sweep->noted);
+    pthread_mutex_destroy(&sweep->mutex);
+    sr_free(sweep);
 }
 
 int sr_staged_import_subjects(struct sr_staged *staged, struct sr_err *err)
 {
-    /* The pin keeps the flushes of the sweep from compacting versions that it has yet to read. */
-    sr_check(staged->pinned);
     struct sr_store *store = staged->writer->store;
-    SR_AUTO(sweep_close)
-    struct sweep sweep = {.staged = staged, .store = store};
+    struct sr_staged_sweep *sweep = staged->sweep = sr_zalloc(sizeof(*sweep));
+    sweep->staged = staged;
+    sweep->store = store;
+    sr_check(pthread_mutex_init(&sweep->mutex, NULL) == 0);
+    sweep->noted = sr_sorter_new(
+        &(struct sr_sorter_options){.dir = staged->writer->dir,
+                                    .disk_reserve_bytes = staged->options.writer.disk_reserve_bytes,
+                                    .memory_bytes = NOTED_MEMORY_BYTES,
+                                    .proceed = sr_snapshot_writer_proceed,
+                                    .arg = staged->writer});
     /* No log entry supplies a commit time for the deletions, so they get that of the restore. */
     store->entry_time_ms = staged->options.origin.time_ms;
-    SR_TRY(import_keys(&sweep, staged->options.subject_keys, err));
+    SR_TRY(import_keys(sweep, staged->options.subject_keys, err));
     /* A store that never had subjects needs no sweep. If only incremental backups had some, and the
      * keys are lost, the sweep must still find their records. */
     if (store->system_records[SR_SYSTEM_ERASURE] == NULL && !staged->has_encrypted) {
-        sr_staged_unpin(staged);
-        return sr_audit_record_origin(store, &staged->options.origin, err);
+        sr_staged_sweep_free(SR_TAKE(staged->sweep));
     }
     /* The entry of the origin precedes those of the deletions. */
-    SR_TRY(sr_audit_record_origin(store, &staged->options.origin, err));
-    SR_TRY(sweep_versions(&sweep, err));
-    if (store->system_records[SR_SYSTEM_ERASURE] != NULL) {
-        drop_later_subjects(&sweep);
-        SR_TRY(begin_epoch(&sweep, err));
+    return sr_audit_record_origin(store, &staged->options.origin, err);
+}
+
+int sr_staged_sweep(struct sr_staged *staged, struct sr_err *err)
+{
+    struct sr_staged_sweep *sweep = staged->sweep;
+    /* The pin keeps the flushes of the sweep from compacting versions that it has yet to read. */
+    sr_check(staged->pinned);
+    SR_TRY(sweep_versions(sweep, err));
+    if (sweep->store->system_records[SR_SYSTEM_ERASURE] == NULL) {
+        return SR_OK;
     }
-    sr_staged_unpin(staged);
-    /* Reopening reads the keys back from the disk. The limit 0 makes it check every page of the
-     * database again. If no version was added or removed, the records and their index are still the
-     * pages that were just verified, so a large database gets the short check of a node's start. */
-    bool is_unchanged = store->lmdb.digests.sums[SR_DIGEST_LOG] == staged->verified_digest;
-    return sr_snapshot_writer_reopen(staged->writer, is_unchanged ? RECHECK_BYTES_MAX : 0, err);
+    drop_later_subjects(sweep);
+    return begin_epoch(sweep, err);
 }

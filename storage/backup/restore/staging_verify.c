@@ -6,7 +6,7 @@
  *
  * One sum covers all versions as they were put, and a second one as they are read back. Both are
  * over the packed form that archives use, in the order of revisions, so the sizes of chunks do not
- * matter. Then the rest of the state is read as a snapshot would read it.
+ * matter. The rest of the state is read as a snapshot would read it.
  *
  * Both sums are GMACs (NIST SP 800-38D) under one random key, which takes a fifth of the time of
  * SHA-256. Neither the key nor a sum leaves this file, so no input can be chosen to collide.
@@ -20,17 +20,12 @@
 #include "storage/encryption/aead.h"
 #include "storage/mvcc/lmdb/event_reader.h"
 
-/* How many versions to read in one view. A cancellation is noticed between two views. The views
- * show the same state, because nothing writes to the store meanwhile. So the exact number does not
- * matter. */
-#define BATCH_EVENTS 20000
-
 void sr_staged_sums_begin(struct sr_staged *staged)
 {
     /* The sums are comparable only with the same key and nonce. The reuse is harmless, because
      * nothing is encrypted, and no tag is disclosed. */
     static const uint8_t nonce[12];
-    EVP_CIPHER_CTX **sums[] = {&staged->sum, &staged->readback_sum};
+    EVP_CIPHER_CTX **sums[] = {&staged->sum, &staged->read_back.sum};
     uint8_t key[SR_KEY_BYTES];
     SR_AUTO_WIPE(key);
 
@@ -68,66 +63,6 @@ int sr_staged_sum(struct sr_staged *staged, const void *data, size_t size, struc
     return sum_add(staged->sum, data, size, err);
 }
 
-struct readback {
-    struct sr_store *store;
-    EVP_CIPHER_CTX *sum;
-    struct sr_buf packed;
-    int64_t revision; /* the next version is at or after (revision, sub) */
-    uint32_t sub;
-    uint64_t versions;
-};
-
-static int add_event(struct readback *readback, const struct sr_event *event, struct sr_err *err)
-{
-    struct sr_snapshot_version version = {.version = event->version,
-                                          .key = event->key,
-                                          .value = event->value,
-                                          .author = event->author};
-
-    sr_buf_clear(&readback->packed);
-    sr_snapshot_version_pack(&version, &readback->packed);
-    readback->revision = event->version.mod_revision;
-    /* A revision can have several versions, so the next read may continue within this one. */
-    readback->sub = event->version.sub + 1;
-    readback->versions++;
-    return sum_add(readback->sum, readback->packed.data, readback->packed.size, err);
-}
-
-/* Adds the next versions to the sum. SR_NOT_FOUND: it has added the last one. It removes only the
- * store's encryption. A value that has a subject's key stays encrypted with it, as in the archive,
- * so this needs no subject keys. */
-static int read_batch(struct readback *readback, struct sr_err *err)
-{
-    SR_AUTO_PTR(sr_view_close) struct sr_view *view = NULL;
-    struct sr_event event;
-    SR_TRY(sr_view_open(readback->store, &view, err));
-
-    SR_AUTO(sr_event_reader_close)
-    struct sr_event_reader events = {.decryptor = &view->decryptor, .cursor = view->log};
-    for (unsigned i = 0; i < BATCH_EVENTS; i++) {
-        SR_TRY(sr_event_read(&events, readback->revision, readback->sub, &event, err));
-        SR_TRY(add_event(readback, &event, err));
-    }
-    return SR_OK;
-}
-
-/* This finalizes both sums, so a verification cannot be repeated. The comparison need not take
- * constant time, because the key is used for no other attempt. */
-static int compare_sums(struct sr_staged *staged, const struct readback *readback,
-                        struct sr_err *err)
-{
-    uint8_t put[SR_AEAD_TAG_BYTES];
-    uint8_t found[SR_AEAD_TAG_BYTES];
-
-    if (!sum_end(staged->sum, put) || !sum_end(readback->sum, found)) {
-        return sr_err_set(err, SR_CRYPTO, "GMAC failed");
-    }
-    if (readback->versions != staged->versions || memcmp(put, found, sizeof(put)) != 0) {
-        return sr_err_set(err, SR_CORRUPT, "the data read back differs from the data written");
-    }
-    return SR_OK;
-}
-
 static int check_stop(const struct sr_staged *staged, struct sr_err *err)
 {
     const atomic_bool *stopping = staged->options.stopping;
@@ -138,7 +73,7 @@ static int check_stop(const struct sr_staged *staged, struct sr_err *err)
 
 /* Reads what precedes the versions in a snapshot: system records, leases, control rows, request
  * IDs, and the audit log. There is no sum to compare them with, but reading decrypts and
- * authenticates them. It stops at the versions, which have been read already. */
+ * authenticates them. It stops at the versions, which are read later. */
 static int read_other_tables(struct sr_staged *staged, struct sr_err *err)
 {
     SR_AUTO_PTR(sr_snapshot_reader_close) struct sr_snapshot_reader *reader = NULL;
@@ -151,33 +86,74 @@ static int read_other_tables(struct sr_staged *staged, struct sr_err *err)
     return SR_OK;
 }
 
-static void readback_close(struct readback *readback)
+int sr_staged_verify_begin(struct sr_staged *staged, struct sr_err *err)
 {
-    /* It has held decrypted records. */
-    sr_buf_wipe(&readback->packed);
+    staged->read_back.last_revision = sr_store_revision(staged->writer->store);
+    return read_other_tables(staged, err);
 }
 
-/* sr_snapshot_writer_verify calls this after it has synced and reopened the store, so no version
- * comes from a memtable. That function also checks the index by key, which the sums do not
- * cover. */
-int sr_staged_verify(void *arg, struct sr_err *err)
+static int add_event(struct sr_staged_read_back *read_back, const struct sr_event *event,
+                     struct sr_buf *packed, struct sr_err *err)
+{
+    struct sr_snapshot_version version = {.version = event->version,
+                                          .key = event->key,
+                                          .value = event->value,
+                                          .author = event->author};
+
+    sr_buf_clear(packed);
+    read_back->revision = event->version.mod_revision;
+    /* A revision can have several versions, so the next read may continue within this one. */
+    read_back->sub = event->version.sub + 1;
+    if (event->version.mod_revision > read_back->last_revision) {
+        return SR_OK;
+    }
+    sr_snapshot_version_pack(&version, packed);
+    read_back->versions++;
+    return sum_add(read_back->sum, packed->data, packed->size, err);
+}
+
+/* This removes only the store's encryption. A value that has a subject's key enters the sum as it
+ * is in the archive. No version comes from a memtable, because the store has been reopened. */
+int sr_staged_verify_some(void *arg, struct sr_view *view, struct sr_derive_batch *batch,
+                          struct sr_err *err)
 {
     struct sr_staged *staged = arg;
-    SR_AUTO(readback_close)
-    struct readback readback = {.store = staged->writer->store, .sum = staged->readback_sum};
-    int status = SR_OK;
+    struct sr_staged_read_back *read_back = &staged->read_back;
+    SR_AUTO(sr_buf_wipe) struct sr_buf packed = {0};
+    SR_AUTO(sr_event_reader_close)
+    struct sr_event_reader events = {.decryptor = &view->decryptor, .cursor = view->log};
+    size_t bytes = 0;
 
-    while (status == SR_OK) {
-        SR_TRY(check_stop(staged, err));
-        sr_staging_report(&staged->options.progress, SR_STAGING_VERIFY, readback.versions,
-                          staged->versions);
-        status = read_batch(&readback, err);
+    SR_TRY(check_stop(staged, err));
+    sr_staging_report(&staged->options.progress, SR_STAGING_VERIFY, read_back->versions,
+                      staged->versions);
+    while (!sr_derive_batch_is_full(batch)) {
+        struct sr_event event;
+        /* SR_NOT_FOUND is the regular end of the versions. If it comes too early, the sums
+         * differ. */
+        SR_TRY(sr_event_read(&events, read_back->revision, read_back->sub, &event, err));
+        SR_TRY(add_event(read_back, &event, &packed, err));
+        SR_TRY(sr_derive_batch_add(batch, &event, err));
+        bytes += packed.size;
     }
-    /* This is the regular end of the versions. If it came too early, the sums differ. */
-    if (status == SR_NOT_FOUND) {
-        status = compare_sums(staged, &readback, err);
+    /* Otherwise the pin would expire while a large store is read. */
+    sr_pin_extend(staged->writer->store, &staged->pin, bytes);
+    return SR_OK;
+}
+
+/* The comparison need not take constant time, because the key is used for no other attempt. The
+ * sums do not cover the index by key, which writer_check.c verifies. */
+int sr_staged_verify_end(struct sr_staged *staged, struct sr_err *err)
+{
+    uint8_t put[SR_AEAD_TAG_BYTES];
+    uint8_t found[SR_AEAD_TAG_BYTES];
+
+    if (!sum_end(staged->sum, put) || !sum_end(staged->read_back.sum, found)) {
+        return sr_err_set(err, SR_CRYPTO, "GMAC failed");
     }
-    SR_TRY(status);
-    staged->verified_digest = readback.store->lmdb.digests.sums[SR_DIGEST_LOG];
-    return read_other_tables(staged, err);
+    if (staged->read_back.versions != staged->versions || memcmp(put, found, sizeof(put)) != 0) {
+        return sr_err_set(err, SR_CORRUPT, "the data read back differs from the data written");
+    }
+    staged->read_back.log_digest = staged->writer->store->lmdb.digests.sums[SR_DIGEST_LOG];
+    return SR_OK;
 }

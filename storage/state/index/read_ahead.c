@@ -89,12 +89,14 @@ static int read_record(struct batch *batch, struct sr_view *view, struct sr_byte
     state.indexes = indexes;
     state.n_indexes = 1;
     SR_AUTO(sr_buf_wipe) struct sr_buf stored = {0};
+    SR_AUTO(sr_buf_wipe) struct sr_buf value = {0};
     SR_AUTO(sr_index_names_close) struct sr_index_names names = {0};
     struct sr_version version;
     SR_TRY(sr_entries_list(view, key, &stored, err));
     SR_TRY(sr_view_get(view, key, INT64_MAX, &version, err));
     /* A drop reads the value too, because it derives the entries of the other indexes again. */
-    SR_TRY(sr_index_derive(view, &state, key, &version, &(uint64_t){0}, &names, err));
+    SR_TRY(sr_view_value(view, key, &version, &value, err));
+    sr_index_derive(view, &state, key, &version, sr_buf_bytes(&value), &(uint64_t){0}, &names);
     return seek_entries(view, batch->index.id, batch->is_drop ? &stored : &names.list, err);
 }
 

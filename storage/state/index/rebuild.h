@@ -7,8 +7,21 @@
 #define SR_STORAGE_STATE_INDEX_REBUILD_H
 
 #include "storage/mvcc/store.h"
+#include "storage/state/index/derive.h"
 
-/* The callbacks are optional, and run on the caller's thread, after every few megabytes. */
+/* The caller's own pass over all versions, from which a rebuild derives the entries. It runs
+ * exactly once, even if there is no index, and does its own throttling and progress reports. */
+struct sr_read_back {
+    struct sr_derive_source source;
+    /* These two get source.arg, and run on the caller's thread. The store does not change between
+     * them. An error can end the rebuild without a call of either. */
+    int (*begin)(void *arg, struct sr_err *err);
+    /* It may change and flush the store, but not close it. No entry is stored before it returns. If
+     * it changes a record or the policy, the entries are derived again. */
+    int (*end)(void *arg, struct sr_err *err);
+};
+
+/* These callbacks are optional, and run on the caller's thread, after every few megabytes. */
 struct sr_indexes_rebuild_options {
     /* An index that conflicts with the records starts to list its conflicts, instead of causing
      * SR_CORRUPT. Only a restore may do that, because it starts a new cluster. A member that
@@ -17,6 +30,7 @@ struct sr_indexes_rebuild_options {
     /* Further threads share the work if there are many records. `proceed` cannot slow them down,
      * so this is not for the background work of a node that serves clients. */
     bool uses_all_cores;
+    const struct sr_read_back *read_back; /* may be NULL */
     /* For sorting. 0: 32 MiB, or less on a node with less than 1 GiB. */
     size_t memory_bytes;
     /* Gets the approximate bytes that were processed since its last call. It may sleep, or return

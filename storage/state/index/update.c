@@ -275,9 +275,9 @@ static void remove_coverage(struct coverage *coverage, const Strongroom__V1__Ind
     coverage->count = kept;
 }
 
-int sr_index_derive(struct sr_view *view, const Strongroom__V1__PolicyState *state,
-                    struct sr_bytes key, const struct sr_version *version, uint64_t *conflicting,
-                    struct sr_index_names *ret, struct sr_err *err)
+void sr_index_derive(struct sr_view *view, const Strongroom__V1__PolicyState *state,
+                     struct sr_bytes key, const struct sr_version *version, struct sr_bytes stored,
+                     uint64_t *conflicting, struct sr_index_names *ret)
 {
     struct coverage coverage;
     (void)find_coverage(state, key, &coverage);
@@ -285,7 +285,7 @@ int sr_index_derive(struct sr_view *view, const Strongroom__V1__PolicyState *sta
     while (coverage.count > 0) {
         SR_AUTO(record_close) struct record record = {.key = key};
         SR_AUTO(sr_buf_wipe) struct sr_buf value = {0};
-        SR_TRY(sr_view_value(view, key, version, &value, err));
+        sr_buf_append(&value, stored.data, stored.size);
         extract(view, &coverage, version, &value, &record, &(struct sr_work){.left = SIZE_MAX});
         const Strongroom__V1__IndexStatus *failed = record.names.failed;
         if (failed == NULL || sr_index_lists_conflicts(failed)) {
@@ -295,7 +295,6 @@ int sr_index_derive(struct sr_view *view, const Strongroom__V1__PolicyState *sta
         *conflicting |= sr_index_bit(failed->id);
         remove_coverage(&coverage, failed);
     }
-    return SR_OK;
 }
 
 /* This spends none of the budget, because some deletes, such as those of an expired lease, must not

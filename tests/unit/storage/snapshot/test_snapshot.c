@@ -692,13 +692,10 @@ static void staged_data_is_verified(void **state)
     target_init(&target);
     struct sr_snapshot_writer *writer = writer_open(&target);
     put_from(writer, stream, 0);
-    finish(writer);
-    fixture_open(&target);
-    const struct sr_snapshot_chunk *last = &stream->chunks[stream->count - 1];
-    fixture_ok(sr_snapshot_verify(target.store, last->content, NULL, NULL, &err), &err);
-    (void)apply(&target, put_text("k", "v"));
-    fixture_flush(&target);
-    assert_int_equal(sr_snapshot_verify(target.store, last->content, NULL, NULL, &err), SR_CORRUPT);
+    writer->point.state.hash[0] ^= 1; /* it is stored with the final state */
+    assert_int_equal(sr_snapshot_writer_finish(writer, &err), SR_CORRUPT);
+    assert_non_null(strstr(err.text, "the data read back does not match"));
+    sr_snapshot_writer_close(writer);
     fixture_close(&target);
     stream_free(stream);
 }

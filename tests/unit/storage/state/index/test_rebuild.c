@@ -264,6 +264,99 @@ static void a_rebuild_reports_progress_and_can_be_canceled_at_each_step(void **s
     assert_entries(fixture->store, &expected);
 }
 
+/* A read-back of all versions in the log. */
+struct pass {
+    struct fixture *fixture;
+    int64_t revision;    /* of the next version; each has its own */
+    int64_t omitted;     /* the version of this revision is not passed on */
+    const char *deleted; /* the record that its end deletes; may be NULL */
+    unsigned read;
+    _Atomic unsigned inspected;
+    unsigned ends;
+};
+
+static int read_versions(void *arg, struct sr_view *view, struct sr_derive_batch *batch,
+                         struct sr_err *err)
+{
+    struct pass *pass = arg;
+    SR_AUTO(sr_event_reader_close)
+    struct sr_event_reader reader = {.decryptor = &view->decryptor, .cursor = view->log};
+    while (!sr_derive_batch_is_full(batch)) {
+        struct sr_event event;
+        SR_TRY(sr_event_read(&reader, pass->revision, 0, &event, err));
+        pass->revision = event.version.mod_revision + 1;
+        if (event.version.mod_revision != pass->omitted) {
+            pass->read++;
+            SR_TRY(sr_derive_batch_add(batch, &event, err));
+        }
+    }
+    return SR_OK;
+}
+
+static int count_readable(void *arg, struct sr_view *view, const struct sr_event *event,
+                          bool is_readable, struct sr_err *err)
+{
+    (void)view, (void)event, (void)err;
+    ((struct pass *)arg)->inspected += is_readable;
+    return SR_OK;
+}
+
+static int begin_pass(void *arg, struct sr_err *err)
+{
+    (void)arg, (void)err;
+    return SR_OK;
+}
+
+static int end_pass(void *arg, struct sr_err *err)
+{
+    struct pass *pass = arg;
+    (void)err;
+    pass->ends++;
+    assert_int_equal(verified_rows(pass->fixture->store), 0);
+    if (pass->deleted != NULL) {
+        applied(pass->fixture, del(delete_request(pass->deleted, NULL)));
+    }
+    return SR_OK;
+}
+
+static int rebuild_with(struct pass *pass)
+{
+    const struct sr_read_back read_back = {
+        .source = {read_versions, count_readable, pass}, .begin = begin_pass, .end = end_pass};
+    const struct sr_indexes_rebuild_options options = {
+        .uses_all_cores = true, .read_back = &read_back, .memory_bytes = 5 * TINY_MEMORY_BYTES};
+    return sr_indexes_rebuild(pass->fixture->store, &options, &(struct sr_err){0});
+}
+
+static void a_read_back_supplies_the_live_records(void **state)
+{
+    struct fixture *fixture = *state;
+    SR_AUTO(entry_dump_close) struct entry_dump first = fill(fixture);
+    assert_int_equal(set(fixture, "p/1/k", "100"), SR_API_NONE);
+    int64_t live = sr_store_revision(fixture->store);
+    assert_int_equal(set(fixture, "uncovered", "2"), SR_API_NONE);
+    applied(fixture, del(delete_request("p/2/k", NULL)));
+    SR_AUTO(entry_dump_close) struct entry_dump expected = dump_entries(fixture->store);
+
+    assert_int_equal(rebuild_with(&(struct pass){.fixture = fixture, .omitted = live}), SR_CORRUPT);
+    struct pass pass = {.fixture = fixture};
+    assert_int_equal(rebuild_with(&pass), SR_OK);
+    assert_entries(fixture->store, &expected);
+    assert_true(pass.read >= 33 && pass.inspected == pass.read && pass.ends == 1);
+}
+
+/* A restore deletes the records of erased subjects after it has read them back. */
+static void a_record_that_a_read_back_deletes_gets_no_entry(void **state)
+{
+    struct fixture *fixture = *state;
+    SR_AUTO(entry_dump_close) struct entry_dump expected = fill(fixture);
+    assert_int_equal(set(fixture, "p/erased/k", "100"), SR_API_NONE);
+    struct pass pass = {.fixture = fixture, .deleted = "p/erased/k"};
+    assert_int_equal(rebuild_with(&pass), SR_OK);
+    assert_entries(fixture->store, &expected);
+    assert_int_equal(pass.ends, 1);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -273,6 +366,8 @@ int main(void)
         TEST(a_rebuild_can_be_repeated_after_any_failure),
         TEST(a_rebuild_leaves_the_reserve),
         TEST(a_rebuild_reports_progress_and_can_be_canceled_at_each_step),
+        TEST(a_read_back_supplies_the_live_records),
+        TEST(a_record_that_a_read_back_deletes_gets_no_entry),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
