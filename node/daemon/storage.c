@@ -125,10 +125,9 @@ int sr_storage_open(const struct sr_config *config, struct sr_datadir *dir, stru
                "reason=\"state/needs-check exists: the node detected corruption or crashed\"");
     }
     struct sr_install_options options = options_of(config, dir, needs_check);
-    struct sr_install_options installation = options;
-    installation.store.check_bytes_max =
-        0; /* check all of a new state before the old one is deleted */
-    SR_TRY(sr_install(dir, &installation, err));
+    /* A snapshot was checked in full before it was marked as complete. Repeating that would keep
+     * the node down for a time that grows with the store. */
+    SR_TRY(sr_install(dir, &options, err));
     SR_TRY(open_both(config, &options, ret, err));
     sr_log(SR_LOG_INFO, "node", "storage open",
            "revision=%" PRId64 " durable_index=%" PRIu64 " log_first=%" PRIu64 " log_last=%" PRIu64

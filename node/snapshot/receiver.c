@@ -20,6 +20,7 @@
 #include "node/peer/bulk.h"
 #include "node/peer/frame.h"
 #include "storage/mvcc/store.h"
+#include "storage/snapshot/pipeline.h"
 #include "storage/snapshot/progress.h"
 #include "storage/snapshot/snapshot.h"
 #include "storage/state/history/time_search.h"
@@ -181,7 +182,8 @@ static int begin_snapshot(struct attempt *attempt, struct sr_err *err)
     return begin->resumed || position.chunk == 0 ? SR_OK : restart_staging(attempt, err);
 }
 
-static int receive_chunk(struct attempt *attempt, bool *ret_last, struct sr_err *err)
+/* Runs on the pipeline's thread, and so uses only the connection. */
+static int receive_chunk(void *attempt, struct sr_snapshot_chunk *ret, struct sr_err *err)
 {
     struct sr_frame frame;
     SR_TRY(expect(attempt, STRONGROOM__ENVELOPE__MESSAGE_SNAPSHOT_CHUNK, &frame, err));
@@ -193,11 +195,7 @@ static int receive_chunk(struct attempt *attempt, bool *ret_last, struct sr_err 
         return sr_err_set(err, SR_INVALID, "chunk %" PRIu64 " is malformed", message->number);
     }
     memcpy(chunk.content, message->content.data, sizeof(chunk.content));
-    SR_TRY(sr_snapshot_writer_put(attempt->writer, &chunk, err));
-    attempt->bytes += frame.payload.size;
-    sr_count(&attempt->receiver->metrics.received_bytes, frame.payload.size);
-    report_progress(attempt);
-    *ret_last = chunk.last;
+    *ret = chunk;
     return SR_OK;
 }
 
@@ -212,6 +210,15 @@ static int abort_attempt(struct attempt *attempt, struct sr_err *err)
 {
     sr_log(SR_LOG_INFO, "snapshot", "snapshot no longer needed", "index=%" PRIu64, attempt->index);
     return sr_err_set(err, SR_CLOSED, "the snapshot is no longer needed");
+}
+
+static int on_chunk_staged(void *arg, const struct sr_snapshot_chunk *chunk, struct sr_err *err)
+{
+    struct attempt *attempt = arg;
+    attempt->bytes += chunk->data.size;
+    sr_count(&attempt->receiver->metrics.received_bytes, chunk->data.size);
+    report_progress(attempt);
+    return is_obsolete(attempt) ? abort_attempt(attempt, err) : SR_OK;
 }
 
 static int finish_snapshot(struct attempt *attempt, struct sr_err *err)
@@ -254,7 +261,6 @@ static int fetch_snapshot(struct attempt *attempt, struct sr_err *err)
     if (status == SR_EXISTS) {
         return SR_OK; /* a complete one only waits for the restart */
     }
-    bool last = false;
     bool all = false;
     SR_TRY(status);
     SR_TRY(check_fully_staged(attempt, &all, err));
@@ -263,12 +269,8 @@ static int fetch_snapshot(struct attempt *attempt, struct sr_err *err)
     }
     SR_TRY(connect_to(attempt, err));
     SR_TRY(begin_snapshot(attempt, err));
-    while (!last) {
-        if (is_obsolete(attempt)) {
-            return abort_attempt(attempt, err);
-        }
-        SR_TRY(receive_chunk(attempt, &last, err));
-    }
+    const struct sr_pipeline pipeline = {receive_chunk, attempt, on_chunk_staged, attempt};
+    SR_TRY(sr_pipeline_stage(&pipeline, attempt->writer, err));
     return finish_snapshot(attempt, err);
 }
 

@@ -31,5 +31,10 @@ struct sr_pipeline {
 /* Runs until the last chunk has been consumed. Returns the error that a loop on one thread would
  * return. After an error of the consumer, it waits for the producer's current call. */
 int sr_pipeline_run(const struct sr_pipeline *pipeline, struct sr_err *err);
+/* The same, but each chunk is put into @writer before `consume` gets it. It also fails as
+ * sr_snapshot_writer_put does. The producer may be ahead then, so the caller must close @writer,
+ * and resume from its position. */
+int sr_pipeline_stage(const struct sr_pipeline *pipeline, struct sr_snapshot_writer *writer,
+                      struct sr_err *err);
 
 #endif

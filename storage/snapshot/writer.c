@@ -128,7 +128,7 @@ int sr_snapshot_writer_open_new_cluster(const struct sr_snapshot_writer_options 
     writer->options.dir = writer->dir;
     writer->new_cluster = new_cluster;
     SR_TRY_PREFIX(sr_snapshot_writer_reopen(writer, 0, err), err, "stage snapshot");
-    sr_check(mdb_env_set_flags(writer->store->lmdb.env, MDB_NOSYNC, options->defers_sync) == 0);
+    SR_TRY(sr_snapshot_writer_set_syncing(writer, false, err));
     SR_TRY_PREFIX(resume(writer, err), err, "stage snapshot");
     if (new_cluster != NULL && writer->position.chunk > 0) {
         return sr_err_set(err, SR_EXISTS, "stage snapshot: the directory is not empty");
@@ -432,6 +432,15 @@ static int put_content(struct sr_snapshot_writer *writer, const struct sr_snapsh
     }
 }
 
+int sr_snapshot_chunk_verify(uint8_t content[SR_SNAPSHOT_HASH_BYTES],
+                             const struct sr_snapshot_chunk *chunk, struct sr_err *err)
+{
+    SR_TRY(sr_snapshot_content_add(content, chunk->number, chunk->data, err));
+    return memcmp(content, chunk->content, SR_SNAPSHOT_HASH_BYTES) == 0
+               ? SR_OK
+               : sr_err_set(err, SR_CORRUPT, "checksum mismatch");
+}
+
 /* Checks that @chunk is intact and is the next one of this snapshot. */
 static int check_chunk(const struct sr_snapshot_writer *writer,
                        const struct sr_snapshot_chunk *chunk, bool is_hashed, struct sr_err *err)
@@ -452,11 +461,7 @@ static int check_chunk(const struct sr_snapshot_writer *writer,
         return SR_OK;
     }
     memcpy(content, writer->position.content, sizeof(content));
-    SR_TRY(sr_snapshot_content_add(content, chunk->number, chunk->data, err));
-    if (memcmp(content, chunk->content, sizeof(content)) != 0) {
-        return sr_err_set(err, SR_CORRUPT, "checksum mismatch");
-    }
-    return SR_OK;
+    return sr_snapshot_chunk_verify(content, chunk, err);
 }
 
 /* Whether the memtable may be flushed before @chunk. A flush must not split a revision, because the
@@ -513,7 +518,8 @@ static int check_and_put(struct sr_snapshot_writer *writer, const struct sr_snap
         SR_TRY(status);
     }
     SR_TRY(put_content(writer, chunk, err));
-    if (!is_hashed) {
+    /* A restore has its own sum, and would otherwise hash each chunk a second time. */
+    if (!is_hashed || writer->new_cluster == NULL) {
         SR_TRY(update_expected_hash(writer, chunk, err));
     }
     writer->failed = false;

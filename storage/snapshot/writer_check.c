@@ -69,15 +69,40 @@ static void *run_full_check(void *arg)
     return NULL;
 }
 
+int sr_snapshot_writer_check_entries(const struct sr_snapshot_writer *writer, struct sr_err *err)
+{
+    struct sr_store *store = writer->store;
+    MDB_txn *txn = NULL;
+
+    sr_lmdb_enter(&store->lmdb);
+    int code = mdb_txn_begin(store->lmdb.env, NULL, MDB_RDONLY, &txn);
+    if (code != 0) {
+        return sr_lmdb_failed(code, "check entries", err);
+    }
+    int status = sr_verify_entries(&store->lmdb, txn, store->dir, err);
+    mdb_txn_abort(txn);
+    return status;
+}
+
+int sr_snapshot_writer_set_syncing(struct sr_snapshot_writer *writer, bool syncs,
+                                   struct sr_err *err)
+{
+    if (!writer->options.defers_sync) {
+        return SR_OK;
+    }
+    MDB_env *env = writer->store->lmdb.env;
+    sr_check(mdb_env_set_flags(env, MDB_NOSYNC, !syncs) == 0);
+    int code = syncs ? mdb_env_sync(env, 1) : 0;
+    /* Never SR_NO_SPACE: a retry would not write the lost pages again. */
+    return code == 0 ? SR_OK : sr_err_set(err, SR_IO, "sync the database: %s", mdb_strerror(code));
+}
+
 int sr_snapshot_writer_sync(struct sr_snapshot_writer *writer, uint64_t versions,
                             struct sr_err *err)
 {
     uint64_t bytes_max = writer->options.check_first_bytes_max;
-    int code = writer->options.defers_sync ? mdb_env_sync(writer->store->lmdb.env, 1) : 0;
 
-    if (code != 0) { /* never SR_NO_SPACE: a retry would not write the lost pages again */
-        return sr_err_set(err, SR_IO, "sync the database: %s", mdb_strerror(code));
-    }
+    SR_TRY(sr_snapshot_writer_set_syncing(writer, true, err));
     SR_TRY(
         sr_snapshot_writer_reopen(writer, bytes_max != 0 ? bytes_max : CHECK_FIRST_BYTES_MAX, err));
     return check_count(writer, versions, err);

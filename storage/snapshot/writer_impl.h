@@ -54,8 +54,11 @@ int sr_snapshot_writer_write_behind(struct sr_snapshot_writer *writer, struct sr
 bool sr_snapshot_writer_proceed(void *arg, size_t bytes);
 /* Reports the progress of sr_indexes_rebuild for the writer @arg. */
 void sr_snapshot_writer_report_indexes(void *arg, uint64_t done, uint64_t total);
-/* As sr_snapshot_writer_put, for a caller that has verified the chunk's running hash, and that does
- * not use sr_snapshot_writer_finish. */
+/* Adds @chunk to the running hash @content. SR_CORRUPT: the chunk states another result. */
+int sr_snapshot_chunk_verify(uint8_t content[SR_SNAPSHOT_HASH_BYTES],
+                             const struct sr_snapshot_chunk *chunk, struct sr_err *err);
+/* As sr_snapshot_writer_put, for a caller that has verified the chunk's running hash. The writer of
+ * a new cluster then cannot use sr_snapshot_writer_finish. */
 int sr_snapshot_writer_put_hashed(struct sr_snapshot_writer *writer,
                                   const struct sr_snapshot_chunk *chunk, struct sr_err *err);
 /* Appends the blocks in @reader to the audit log, skipping those that it already has.
@@ -87,6 +90,12 @@ int sr_snapshot_writer_build_index(struct sr_snapshot_writer *writer, struct sr_
  * @versions entries. The pages of a small state are checked too. */
 int sr_snapshot_writer_sync(struct sr_snapshot_writer *writer, uint64_t versions,
                             struct sr_err *err);
+/* Makes the transactions of the store sync, or, with the option defers_sync, not sync. A switch to
+ * the former syncs what has been written. SR_IO. */
+int sr_snapshot_writer_set_syncing(struct sr_snapshot_writer *writer, bool syncs,
+                                   struct sr_err *err);
+/* Checks the pages and the digest of the table `entries`. SR_CORRUPT, SR_IO. */
+int sr_snapshot_writer_check_entries(const struct sr_snapshot_writer *writer, struct sr_err *err);
 /* Starts to check all pages and tables on another thread, unless opening has done that. The store
  * must not change until the next function has returned. */
 void sr_snapshot_writer_check_begin(struct sr_snapshot_writer *writer);

@@ -85,5 +85,7 @@ int sr_snapshot_writer_read_back(struct sr_snapshot_writer *writer, struct sr_er
     /* After an error, the pass may not have ended. */
     sr_snapshot_reader_close(pass.reader);
     (void)sr_snapshot_writer_check_end(writer, NULL);
-    return status;
+    SR_TRY(status);
+    /* The entries were written after the check of the other tables. */
+    return sr_snapshot_writer_check_entries(writer, err);
 }

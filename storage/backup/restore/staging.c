@@ -498,7 +498,14 @@ static int end_pass(void *arg, struct sr_err *err)
     SR_TRY(sr_snapshot_writer_check_end(staged->writer, err));
     SR_TRY(staged->sweep != NULL ? sr_staged_sweep(staged, err) : SR_OK);
     sr_staged_unpin(staged);
-    return SR_OK;
+    /* As for the records, the disk then writes one transaction of entries while the next one is
+     * built. A member does not do that, because it resumes its staging after a power cut. */
+    return sr_snapshot_writer_set_syncing(staged->writer, false, err);
+}
+
+static int write_behind(void *writer, struct sr_err *err)
+{
+    return sr_snapshot_writer_write_behind(writer, err);
 }
 
 /* Archives have only the definitions of indexes. The entries come from decrypted values, so the
@@ -518,11 +525,13 @@ static int verify_and_index(struct sr_staged *staged, struct sr_err *err)
         .uses_all_cores = staged->options.uses_all_cores,
         .read_back = &read_back,
         .proceed = sr_snapshot_writer_proceed,
+        .on_written = write_behind,
         .progress = sr_snapshot_writer_report_indexes,
         .arg = writer};
     int status = sr_indexes_rebuild(writer->store, &rebuild, err);
     (void)sr_snapshot_writer_check_end(writer, NULL); /* after an error, it may still run */
-    return status;
+    SR_TRY(status);
+    return sr_snapshot_writer_set_syncing(writer, true, err);
 }
 
 /* Reads the subject keys back from the disk. The limit 0 checks every page of the database again.

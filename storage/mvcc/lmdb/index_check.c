@@ -83,7 +83,16 @@ static void index_close(struct index *index)
     sr_decryptor_close(&index->decryptor);
 }
 
-static int verify_index(const struct sr_lmdb *lmdb, MDB_txn *txn, const char *path, int64_t indexed,
+/* The rows of `entries` are not headers. Its digest covers their keys and authentication tags. */
+int sr_verify_entries(const struct sr_lmdb *lmdb, MDB_txn *txn, const char *dir, struct sr_err *err)
+{
+    struct index index = {.lmdb = lmdb};
+    const struct sr_pages_visitor visitor = {.compare = compare_names, .arg = &index};
+    SR_TRY(sr_pages_check_table(SR_PATH(dir, SR_FILE_DATABASE), "entries", &visitor, err));
+    return sr_table_digest_verify(&lmdb->digests, SR_DIGEST_ENTRIES, txn, lmdb->entries, err);
+}
+
+static int verify_index(const struct sr_lmdb *lmdb, MDB_txn *txn, const char *dir, int64_t indexed,
                         struct sr_err *err)
 {
     SR_AUTO(index_close) struct index index = {.lmdb = lmdb, .txn = txn, .indexed = indexed};
@@ -97,12 +106,8 @@ static int verify_index(const struct sr_lmdb *lmdb, MDB_txn *txn, const char *pa
     /* The first check of the pages ran before the key of the names was available, and so could not
      * verify the order of these two tables. A scan through LMDB would not do, because it does not
      * see the separator keys in branch pages, which direct searches. */
-    SR_TRY(sr_pages_check_table(path, "idx", &visitor, err));
-    /* The rows of `entries` are not headers. Its digest covers their keys and authentication
-     * tags. */
-    visitor.entry = NULL;
-    SR_TRY(sr_pages_check_table(path, "entries", &visitor, err));
-    SR_TRY(sr_table_digest_verify(&lmdb->digests, SR_DIGEST_ENTRIES, txn, lmdb->entries, err));
+    SR_TRY(sr_pages_check_table(SR_PATH(dir, SR_FILE_DATABASE), "idx", &visitor, err));
+    SR_TRY(sr_verify_entries(lmdb, txn, dir, err));
     SR_TRY(add_unindexed(&index, err));
     if (index.sum != lmdb->digests.sums[SR_DIGEST_LOG]) {
         return sr_err_set(err, SR_CORRUPT, "index and log do not have the same versions");
@@ -138,7 +143,7 @@ int sr_verify_tables(const struct sr_lmdb *lmdb, MDB_txn *txn, const char *dir, 
     const char *path = SR_PATH(dir, SR_FILE_DATABASE);
     SR_TRY(verify_small_tables(lmdb, txn, err));
     if (lmdb->fully_checked) {
-        return verify_index(lmdb, txn, path, indexed, err);
+        return verify_index(lmdb, txn, dir, indexed, err);
     }
     /* The file is too large for a full check. The scrub later compares the index with the log, but
      * not `entries` with its digest. Check only the end of the log, from which the rest of the

@@ -28,5 +28,8 @@
  * memory or descriptors. */
 int sr_verify_tables(const struct sr_lmdb *lmdb, MDB_txn *txn, const char *dir, int64_t indexed,
                      struct sr_err *err);
+/* The part of a full check that concerns the table `entries`. */
+int sr_verify_entries(const struct sr_lmdb *lmdb, MDB_txn *txn, const char *dir,
+                      struct sr_err *err);
 
 #endif

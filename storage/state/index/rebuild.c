@@ -200,11 +200,13 @@ static int append_rows(struct rebuild *rebuild, struct sr_sorter *rows, struct s
                                      .rows = rows,
                                      .uses_thread = rebuild->threads > 1,
                                      .conflicting = rebuild->conflicting};
+    const struct sr_indexes_rebuild_options *options = rebuild->options;
     uint64_t count = sr_sorter_count(rows);
     SR_TRY(sr_sorter_finish(rows, err));
     SR_TRY(report(rebuild, APPEND, 0, count, 0, err));
     while (loader.items_done < count) {
         SR_TRY(sr_entry_loader_step(&loader, err));
+        SR_TRY(options->on_written != NULL ? options->on_written(options->arg, err) : SR_OK);
         SR_TRY(report(rebuild, APPEND, loader.items_done, count, loader.current.bytes, err));
     }
     rebuild->conflicting = loader.conflicting;

@@ -36,6 +36,8 @@ struct sr_indexes_rebuild_options {
     /* Gets the approximate bytes that were processed since its last call. It may sleep, or return
      * false to cancel. */
     bool (*proceed)(void *arg, size_t bytes);
+    /* Follows each transaction that has appended entries. An error ends the rebuild. */
+    int (*on_written)(void *arg, struct sr_err *err);
     /* @done / @total estimates the elapsed part of the time. @total is constant, and @done never
      * decreases. They are equal at the end. It is not called if there is no index. */
     void (*progress)(void *arg, uint64_t done, uint64_t total);

@@ -4,6 +4,7 @@
  * number of threads, and after any failure.
  */
 #include "storage/mvcc/scrub.h"
+#include "storage/snapshot/writer_impl.h"
 #include "storage/state/index/rebuild.h"
 #include "tests/unit/storage/faults/inject.h"
 #include "tests/unit/storage/state/index/entry_dump.h"
@@ -314,7 +315,7 @@ static int end_pass(void *arg, struct sr_err *err)
     pass->ends++;
     assert_int_equal(verified_rows(pass->fixture->store), 0);
     if (pass->deleted != NULL) {
-        applied(pass->fixture, del(delete_request(pass->deleted, NULL)));
+        applied(pass->fixture, del(delete_request(pass->deleted, "")));
     }
     return SR_OK;
 }
@@ -335,7 +336,7 @@ static void a_read_back_supplies_the_live_records(void **state)
     assert_int_equal(set(fixture, "p/1/k", "100"), SR_API_NONE);
     int64_t live = sr_store_revision(fixture->store);
     assert_int_equal(set(fixture, "uncovered", "2"), SR_API_NONE);
-    applied(fixture, del(delete_request("p/2/k", NULL)));
+    applied(fixture, del(delete_request("p/2/k", "")));
     SR_AUTO(entry_dump_close) struct entry_dump expected = dump_entries(fixture->store);
 
     assert_int_equal(rebuild_with(&(struct pass){.fixture = fixture, .omitted = live}), SR_CORRUPT);
@@ -357,6 +358,52 @@ static void a_record_that_a_read_back_deletes_gets_no_entry(void **state)
     assert_int_equal(pass.ends, 1);
 }
 
+/* Removes a row behind the digest's back, once the last one has been appended. */
+static void lose_an_entry(void *arg, enum sr_staging_phase phase, double fraction)
+{
+    struct sr_lmdb *lmdb = &((struct sr_snapshot_writer *)arg)->store->lmdb;
+    MDB_txn *txn = NULL;
+    MDB_cursor *cursor = NULL;
+    if (phase == SR_STAGING_INDEXES && fraction >= 1) {
+        sr_lmdb_enter(lmdb);
+        assert_int_equal(mdb_txn_begin(lmdb->env, NULL, 0, &txn), 0);
+        assert_int_equal(mdb_cursor_open(txn, lmdb->entries, &cursor), 0);
+        assert_int_equal(mdb_cursor_get(cursor, &(MDB_val){0}, &(MDB_val){0}, MDB_LAST), 0);
+        assert_int_equal(mdb_cursor_del(cursor, 0), 0);
+        assert_int_equal(mdb_txn_commit(txn), 0);
+    }
+}
+
+/* The installation of a large snapshot does not check it again. */
+static void the_entries_of_a_staged_snapshot_are_checked(void **state)
+{
+    struct fixture *source = *state;
+    SR_AUTO(entry_dump_close) struct entry_dump expected = fill(source);
+    struct fixture target;
+    struct sr_err err = {0};
+    fixture_init(&target);
+    const struct sr_snapshot_writer_options options = {.dir = target.options.dir,
+                                                       .keyring = target.options.keyring,
+                                                       .cluster_id = FIXTURE_CLUSTER,
+                                                       .member_id = FIXTURE_MEMBER};
+    struct sr_snapshot_writer *writer = NULL;
+    SR_AUTO_PTR(sr_snapshot_reader_close) struct sr_snapshot_reader *reader = NULL;
+    fixture_ok(sr_snapshot_writer_open(&options, &writer, &err), &err);
+    fixture_ok(sr_snapshot_reader_open(source->store, &reader, &err), &err);
+    for (struct sr_snapshot_chunk chunk = {0}; !chunk.last;) {
+        fixture_ok(sr_snapshot_reader_next(reader, &chunk, &err), &err);
+        fixture_ok(sr_snapshot_writer_put(writer, &chunk, &err), &err);
+    }
+    fixture_ok(sr_snapshot_writer_finish(writer, &err), &err);
+    assert_entries(writer->store, &expected);
+
+    writer->progress = (struct sr_staging_progress){lose_an_entry, writer};
+    assert_int_equal(sr_snapshot_writer_finish(writer, &err), SR_CORRUPT);
+    assert_non_null(strstr(err.text, "entries: a row was removed"));
+    sr_snapshot_writer_close(writer);
+    fixture_close(&target);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -368,6 +415,7 @@ int main(void)
         TEST(a_rebuild_reports_progress_and_can_be_canceled_at_each_step),
         TEST(a_read_back_supplies_the_live_records),
         TEST(a_record_that_a_read_back_deletes_gets_no_entry),
+        TEST(the_entries_of_a_staged_snapshot_are_checked),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
