@@ -6,7 +6,7 @@
  * cannot affect the result.
  *
  * A source also has versions that are superseded, or that no index covers. The sorted records are
- * in the same order, so comparing each version with the next record tells them apart.
+ * in the same order, so comparing each version with the next record distinguishes them.
  *
  * The item of a record has its revision u64 and its sub u32 as the key, and its key as the value.
  */

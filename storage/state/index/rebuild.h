@@ -9,7 +9,7 @@
 #include "storage/mvcc/store.h"
 #include "storage/state/index/derive.h"
 
-/* The caller's own pass over all versions, from which a rebuild derives the entries. It runs
+/* The caller's own pass through all versions, from which a rebuild derives the entries. It runs
  * exactly once, even if there is no index, and does its own throttling and progress reports. */
 struct sr_read_back {
     struct sr_derive_source source;

@@ -82,7 +82,7 @@ bool sr_indexes_cover(const Strongroom__V1__PolicyState *state, struct sr_bytes 
 /* Fills the zeroed @ret with the names of the live @version of @key, in the indexes that cover it.
  * An index that cannot take the record is left out. Unless it is listing its conflicts already,
  * its sr_index_bit is added to *@conflicting. Nothing is stored, or compared with other records.
- * @stored is the value, encrypted and compressed as far as @version says. */
+ * @stored is the value, encrypted and compressed if @version is marked so. */
 void sr_index_derive(struct sr_view *view, const Strongroom__V1__PolicyState *state,
                      struct sr_bytes key, const struct sr_version *version, struct sr_bytes stored,
                      uint64_t *conflicting, struct sr_index_names *ret);

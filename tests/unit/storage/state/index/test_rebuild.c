@@ -401,7 +401,8 @@ static void the_entries_of_a_staged_snapshot_are_checked(void **state)
     assert_int_equal(sr_snapshot_writer_finish(writer, &err), SR_CORRUPT);
     assert_non_null(strstr(err.text, "entries: a row was removed"));
     sr_snapshot_writer_close(writer);
-    fixture_close(&target);
+    sr_keyring_close(target.keyring);
+    assert_int_equal(sr_tree_remove(target.dir, NULL), SR_OK);
 }
 
 int main(void)
