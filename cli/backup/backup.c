@@ -116,8 +116,8 @@ static void print_completed(const struct expected *expected, const BackupStatus 
     }
 }
 
-/* Sums up the renewals of the first attempt at each expected backup. A member renews its claim only
- * while it transfers data. Later attempts do not count, because they may all fail. */
+/* Sums up the renewals of the claims on the expected backups. A member renews its claim only while
+ * it transfers data. Attempts after a failure do not count, because they may all fail. */
 static uint64_t count_renewals(const struct expected *expected,
                                const Strongroom__BackupCatalog *catalog)
 {

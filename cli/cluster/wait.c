@@ -18,15 +18,19 @@
 #define PAUSE_MS          200
 /* Older progress is ignored. The leader sends it every second. */
 #define FRESH_MS 5000
+/* After this many transfers, a further one no longer counts as progress, since all may fail. */
+#define TRANSFERS_MAX 5
 
 struct wait {
     struct sr_remote *remote;
     struct sr_remote direct; /* calls the member at its own client URLs */
     const char *member;
     int64_t timeout_s;
-    bool is_extensible;   /* the timeout is the default, and counts only time without progress */
-    bool has_advanced;    /* the last poll found that the member is making progress */
-    uint64_t match_index; /* the highest that was seen */
+    bool is_extensible;      /* the timeout is the default, and counts only time without progress */
+    bool has_advanced;       /* the last poll found that the member is making progress */
+    uint64_t match_index;    /* the highest that was seen */
+    uint64_t snapshot_bytes; /* of the last poll */
+    unsigned ended_transfers;
     struct sr_err reason; /* why the member is not ready yet */
 };
 
@@ -73,7 +77,10 @@ static int poll_member(struct wait *wait, const Member *known)
 static void note_progress(struct wait *wait, const Member *member)
 {
     bool has_more = member->match_index > wait->match_index;
-    wait->has_advanced = member->snapshot_total_bytes > 0 || (has_more && !member->caught_up);
+    wait->ended_transfers += member->snapshot_bytes < wait->snapshot_bytes;
+    wait->snapshot_bytes = member->snapshot_bytes;
+    bool is_copying = member->snapshot_total_bytes > 0 && wait->ended_transfers < TRANSFERS_MAX;
+    wait->has_advanced = is_copying || (has_more && !member->caught_up);
     wait->match_index = has_more ? member->match_index : wait->match_index;
 }
 

@@ -195,9 +195,9 @@ bool sr_consensus_read(struct sr_consensus *consensus, struct sr_read *read);
  * before concluding that a restart is safe. */
 size_t sr_consensus_progress(const struct sr_consensus *consensus,
                              struct sr_member_progress out[SR_MEMBERS_MAX], uint64_t *ret_age_ms);
-/* Records that @member has received @bytes of @total of a snapshot from this node. Both 0: no
- * transfer is in progress. Any thread. The numbers are only displayed, as part of the progress
- * report. */
+/* Records that @member has received @bytes of @total of a snapshot from this node. They are equal
+ * once the transfer is complete, and both 0 if it has failed. Any thread. They go into the progress
+ * report, and extend the hold of the log for that member. */
 void sr_consensus_snapshot_progress(struct sr_consensus *consensus, uint64_t member, uint64_t bytes,
                                     uint64_t total);
 

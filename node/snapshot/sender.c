@@ -281,11 +281,12 @@ void sr_snapshot_sender_serve(struct sr_snapshot_sender *sender, struct sr_bulk 
                "member=%016" PRIx64 " kept=%d reason=\"%s\"", member, transfer.is_disconnected,
                err.text);
     }
+    uint64_t sent_bytes = status == SR_OK ? transfer.slot->bytes : 0;
     if (transfer.slot != NULL) {
         sr_sender_slot_release(&sender->slots, transfer.slot,
                                transfer.is_disconnected || status == SR_OK);
     }
-    report(&transfer, 0, 0);
+    report(&transfer, sent_bytes, sent_bytes);
     sr_gauge_add(&sender->metrics.sending, -1);
 }
 

@@ -17,7 +17,8 @@ struct sr_snapshot_sender_options {
     struct sr_store *store;
     uint64_t bytes_per_second; /* at most, of all transfers together; 0: no fixed limit */
     unsigned keep_ms;          /* how long to keep the snapshot of a broken transfer; 0: a minute */
-    /* @bytes of about @total were sent to @member. Both 0: nothing is being sent. Any thread. */
+    /* @bytes of about @total were sent to @member. In the last call for a transfer, they are equal,
+     * and 0 if it has failed. Any thread. */
     void (*on_progress)(void *arg, uint64_t member, uint64_t bytes, uint64_t total);
     void *arg;
 };

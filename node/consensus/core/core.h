@@ -348,8 +348,8 @@ unsigned sr_core_group_wait_ms(const struct sr_core *core);
  * receives the time of that report, or 0 if there is none yet. */
 size_t sr_core_progress(const struct sr_core *core, struct sr_member_progress out[SR_MEMBERS_MAX],
                         uint64_t *ret_at_ms);
-/* Records that @member has received @bytes of @total of a snapshot; both 0: the transfer has ended.
- * That goes into the report, and extends the hold of the log for that member. */
+/* Records that @member has received @bytes of @total of a snapshot, for the report and for the hold
+ * of the log. They are equal once the transfer is complete, and both 0 if it has failed. */
 void sr_core_snapshot_progress(struct sr_core *core, uint64_t member, uint64_t bytes,
                                uint64_t total);
 void sr_core_info(const struct sr_core *core, struct sr_consensus_info *ret_info);

@@ -120,6 +120,9 @@ bool sr_core_has_promotion(const struct sr_core *core);
 bool sr_core_is_promoting(const struct sr_core *core);
 
 /* retention.c */
+/* Records that the current transfer of a snapshot to @peer has sent @bytes. */
+void sr_core_retention_sent(struct sr_core *core, struct sr_core_peer *peer, uint64_t bytes,
+                            bool is_complete);
 /* Holds the log for @peer, which needs a snapshot because entry @needs was released. Otherwise the
  * entries after the snapshot could be released during its transfer, and @peer would need
  * another. */

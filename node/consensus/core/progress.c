@@ -48,7 +48,7 @@ static uint64_t update_lag(struct sr_core *core, struct sr_core_peer *peer, uint
 static void set_snapshot_progress(const struct sr_core_peer *peer, struct sr_member_progress *one)
 {
     bool is_installing =
-        peer->snapshot_total == 0 && one->up && peer->catch_up.state == SR_CATCH_UP_SNAPSHOT;
+        peer->retention.is_sent && one->up && peer->catch_up.state == SR_CATCH_UP_SNAPSHOT;
     one->snapshot_bytes = is_installing ? peer->retention.sent_bytes : peer->snapshot_bytes;
     one->snapshot_total = is_installing ? peer->retention.sent_bytes : peer->snapshot_total;
 }
@@ -224,8 +224,10 @@ void sr_core_snapshot_progress(struct sr_core *core, uint64_t member, uint64_t b
 {
     struct sr_core_peer *peer = sr_core_peer(core, member);
     if (peer != NULL) {
-        peer->snapshot_bytes = bytes;
-        peer->snapshot_total = total;
+        bool is_complete = total > 0 && bytes == total;
+        peer->snapshot_bytes = is_complete ? 0 : bytes;
+        peer->snapshot_total = is_complete ? 0 : total;
+        sr_core_retention_sent(core, peer, bytes, is_complete);
     }
 }
 

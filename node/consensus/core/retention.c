@@ -76,18 +76,28 @@ static void end_retention(struct sr_core_peer *peer)
     peer->retention = (struct sr_core_retention){0};
 }
 
-/* Notes how far the follower has come, whose log matches up to @match. A transfer that starts again
- * advances only when it passes the earlier ones, or one that always fails would never end the
- * hold. */
+/* A transfer that starts again advances only when it passes the earlier ones, or one that always
+ * fails would never end the hold. */
+void sr_core_retention_sent(struct sr_core *core, struct sr_core_peer *peer, uint64_t bytes,
+                            bool is_complete)
+{
+    struct sr_core_retention *retention = &peer->retention;
+    if (retention->index == 0) {
+        return;
+    }
+    retention->is_sent = is_complete;
+    if (bytes > retention->sent_bytes) {
+        retention->sent_bytes = bytes;
+        retention->advanced_ms = core->now_ms;
+    }
+}
+
+/* Notes that the follower responds, and that its log matches up to @match. */
 static void note_progress(struct sr_core *core, struct sr_core_peer *peer, uint64_t match)
 {
     struct sr_core_retention *retention = &peer->retention;
     if (sr_core_is_responsive(core, peer->id)) {
         retention->responded_ms = core->now_ms;
-    }
-    if (peer->snapshot_bytes > retention->sent_bytes) {
-        retention->sent_bytes = peer->snapshot_bytes;
-        retention->advanced_ms = core->now_ms;
     }
     if (match > retention->index) {
         retention->index = match;

@@ -244,6 +244,7 @@ struct sr_core_retention {
     uint64_t index;        /* the log is held from here on; 0: no hold */
     uint64_t needs;        /* the first entry that the follower lacked */
     uint64_t sent_bytes;   /* the most that any transfer has sent during this hold */
+    bool is_sent;          /* the last transfer was complete, so the follower is installing it */
     uint64_t advanced_ms;  /* when that or the index last grew */
     uint64_t responded_ms; /* when the follower last responded, or else when the hold began */
     /* The request to fetch a snapshot is repeated, because it can be lost. */

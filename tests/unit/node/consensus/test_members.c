@@ -492,7 +492,10 @@ static void test_a_large_snapshot_is_not_abandoned(void **state)
         age_hold(&transfer, SR_SNAPSHOT_PIN_MS_MAX / 2);
     }
     assert_true(sr_log_samples_bytes_after(&transfer.core->samples, transfer.hold->index) > 4000);
-    report_sent(&transfer, 0);
+    report_sent(&transfer, 0); /* it has failed, and then resumes */
+    assert_int_equal(reported_total(&transfer), 0);
+    sr_core_snapshot_progress(transfer.core, transfer.away + 1, UINT64_C(500) << 30,
+                              UINT64_C(500) << 30);
     age_hold(&transfer, 12 * SR_SNAPSHOT_PIN_MS_MAX);
     assert_int_equal(reported_total(&transfer), UINT64_C(500) << 30);
 

@@ -184,7 +184,7 @@ static void on_progress(void *arg, uint64_t member, uint64_t bytes, uint64_t tot
 {
     struct world *world = arg;
     assert_int_equal(member, TARGET_ID);
-    atomic_store(&world->is_progress_over, total == 0);
+    atomic_store(&world->is_progress_over, bytes == total);
     if (bytes > atomic_load(&world->progress_max)) {
         atomic_store(&world->progress_max, bytes);
     }
