@@ -5,7 +5,8 @@
  * chunks since the last flush are resent, and none is stored twice.
  *
  *    put ──► memtable ──(when full, before a chunk that starts a revision)──► flush, position
- *    finish ──► index by key ──► last flush, with the point as its state ──► reopen ──► verify
+ *    finish ──► index by key ──► last flush, with the point as its state ──► reopen
+ *           ──► read back, and derive the entries of the indexes in the same pass
  *
  *    meta "incoming"   position (SR_SNAPSHOT_POSITION_BYTES), then the header's chunk
  *
@@ -25,7 +26,6 @@
 #include "storage/snapshot/leases.h"
 #include "storage/snapshot/writer_impl.h"
 #include "storage/sort/sorter.h"
-#include "storage/state/index/rebuild.h"
 #include "storage/state/state.h"
 
 /* The size of a transaction, and thus the most work that a crash can lose. */
@@ -128,7 +128,7 @@ int sr_snapshot_writer_open_new_cluster(const struct sr_snapshot_writer_options 
     writer->options.dir = writer->dir;
     writer->new_cluster = new_cluster;
     SR_TRY_PREFIX(sr_snapshot_writer_reopen(writer, 0, err), err, "stage snapshot");
-    sr_check(mdb_env_set_flags(writer->store->lmdb.env, MDB_NOSYNC, options->defers_sync) == 0);
+    SR_TRY(sr_snapshot_writer_set_syncing(writer, false, err));
     SR_TRY_PREFIX(resume(writer, err), err, "stage snapshot");
     if (new_cluster != NULL && writer->position.chunk > 0) {
         return sr_err_set(err, SR_EXISTS, "stage snapshot: the directory is not empty");
@@ -432,6 +432,15 @@ static int put_content(struct sr_snapshot_writer *writer, const struct sr_snapsh
     }
 }
 
+int sr_snapshot_chunk_verify(uint8_t content[SR_SNAPSHOT_HASH_BYTES],
+                             const struct sr_snapshot_chunk *chunk, struct sr_err *err)
+{
+    SR_TRY(sr_snapshot_content_add(content, chunk->number, chunk->data, err));
+    return memcmp(content, chunk->content, SR_SNAPSHOT_HASH_BYTES) == 0
+               ? SR_OK
+               : sr_err_set(err, SR_CORRUPT, "checksum mismatch");
+}
+
 /* Checks that @chunk is intact and is the next one of this snapshot. */
 static int check_chunk(const struct sr_snapshot_writer *writer,
                        const struct sr_snapshot_chunk *chunk, bool is_hashed, struct sr_err *err)
@@ -452,11 +461,7 @@ static int check_chunk(const struct sr_snapshot_writer *writer,
         return SR_OK;
     }
     memcpy(content, writer->position.content, sizeof(content));
-    SR_TRY(sr_snapshot_content_add(content, chunk->number, chunk->data, err));
-    if (memcmp(content, chunk->content, sizeof(content)) != 0) {
-        return sr_err_set(err, SR_CORRUPT, "checksum mismatch");
-    }
-    return SR_OK;
+    return sr_snapshot_chunk_verify(content, chunk, err);
 }
 
 /* Whether the memtable may be flushed before @chunk. A flush must not split a revision, because the
@@ -513,7 +518,8 @@ static int check_and_put(struct sr_snapshot_writer *writer, const struct sr_snap
         SR_TRY(status);
     }
     SR_TRY(put_content(writer, chunk, err));
-    if (!is_hashed) {
+    /* A restore has its own sum, and would otherwise hash each chunk a second time. */
+    if (!is_hashed || writer->new_cluster == NULL) {
         SR_TRY(update_expected_hash(writer, chunk, err));
     }
     writer->failed = false;
@@ -599,30 +605,6 @@ static int set_state(struct sr_snapshot_writer *writer, struct sr_err *err)
     return sr_snapshot_writer_set_state(writer, &header, NULL, err);
 }
 
-struct readback {
-    struct sr_snapshot_writer *writer;
-    uint64_t bytes;
-};
-
-static bool on_chunk_read(void *arg, size_t bytes)
-{
-    struct readback *readback = arg;
-    struct sr_snapshot_writer *writer = readback->writer;
-
-    readback->bytes += bytes;
-    sr_staging_report(&writer->progress, SR_STAGING_VERIFY, readback->bytes,
-                      writer->position.bytes);
-    return sr_snapshot_writer_proceed(writer, bytes);
-}
-
-static int read_back(void *arg, struct sr_err *err)
-{
-    struct readback readback = {.writer = arg};
-
-    return sr_snapshot_verify(readback.writer->store, readback.writer->expected, on_chunk_read,
-                              &readback, err);
-}
-
 static int flush_all(struct sr_snapshot_writer *writer, struct sr_err *err)
 {
     SR_TRY(sr_snapshot_writer_build_index(writer, err));
@@ -645,16 +627,11 @@ int sr_snapshot_writer_finish(struct sr_snapshot_writer *writer, struct sr_err *
         writer->failed = status != SR_NO_SPACE;
         return sr_err_prefix(err, "stage snapshot");
     }
-    status = sr_snapshot_writer_verify(writer, writer->position.versions, read_back, writer, err);
+    status = sr_snapshot_writer_sync(writer, writer->position.versions, err);
     writer->failed = status != SR_OK;
     SR_TRY_PREFIX(status, err, "stage snapshot");
-    const struct sr_indexes_rebuild_options rebuild = {
-        .uses_all_cores = writer->options.throttle == NULL,
-        .proceed = sr_snapshot_writer_proceed,
-        .progress = sr_snapshot_writer_report_indexes,
-        .arg = writer};
-    status = sr_indexes_rebuild(writer->store, &rebuild, err);
+    status = sr_snapshot_writer_read_back(writer, err);
     writer->failed = status != SR_OK && status != SR_NO_SPACE;
-    SR_TRY_PREFIX(status, err, "stage snapshot: build indexes");
+    SR_TRY_PREFIX(status, err, "stage snapshot");
     return SR_OK;
 }

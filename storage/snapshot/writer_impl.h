@@ -13,6 +13,13 @@
 
 struct sr_sorter;
 
+/* The check of the pages of a large state, which runs while the records are read back. */
+struct sr_full_check {
+    bool is_running;
+    pthread_t thread;
+    struct sr_err err; /* its result, once the thread has exited */
+};
+
 struct sr_snapshot_writer {
     struct sr_snapshot_writer_options options; /* dir is owned */
     char *dir;
@@ -26,6 +33,7 @@ struct sr_snapshot_writer {
     bool failed;
     struct sr_sorter *headers;   /* of all flushed versions; NULL: they must be read from the log */
     const atomic_bool *stopping; /* cancels the long steps of finishing; may be NULL */
+    struct sr_full_check check;
     struct sr_staging_progress progress;
     const char *log_component; /* this and the next are for sr_snapshot_writer_log_progress */
     uint64_t logged_ms;
@@ -46,8 +54,11 @@ int sr_snapshot_writer_write_behind(struct sr_snapshot_writer *writer, struct sr
 bool sr_snapshot_writer_proceed(void *arg, size_t bytes);
 /* Reports the progress of sr_indexes_rebuild for the writer @arg. */
 void sr_snapshot_writer_report_indexes(void *arg, uint64_t done, uint64_t total);
-/* As sr_snapshot_writer_put, for a caller that has verified the chunk's running hash, and that does
- * not use sr_snapshot_writer_finish. */
+/* Adds @chunk to the running hash @content. SR_CORRUPT: the chunk states another result. */
+int sr_snapshot_chunk_verify(uint8_t content[SR_SNAPSHOT_HASH_BYTES],
+                             const struct sr_snapshot_chunk *chunk, struct sr_err *err);
+/* As sr_snapshot_writer_put, for a caller that has verified the chunk's running hash. The writer of
+ * a new cluster then cannot use sr_snapshot_writer_finish. */
 int sr_snapshot_writer_put_hashed(struct sr_snapshot_writer *writer,
                                   const struct sr_snapshot_chunk *chunk, struct sr_err *err);
 /* Appends the blocks in @reader to the audit log, skipping those that it already has.
@@ -75,11 +86,24 @@ int sr_snapshot_writer_collect(struct sr_snapshot_writer *writer,
  * repeated after SR_NO_SPACE. SR_CLOSED: canceled. */
 int sr_snapshot_writer_build_index(struct sr_snapshot_writer *writer, struct sr_err *err);
 
-/* writer_check.c: syncs the flushed state, and opens it as a node would. Checks all its pages, and
- * that the index has @versions entries. Meanwhile it calls @read_back, which compares the content
- * of writer->store with what was put. */
-int sr_snapshot_writer_verify(struct sr_snapshot_writer *writer, uint64_t versions,
-                              int (*read_back)(void *arg, struct sr_err *err), void *arg,
-                              struct sr_err *err);
+/* writer_check.c: syncs the flushed state, opens it as a node would, and checks that the index has
+ * @versions entries. The pages of a small state are checked too. */
+int sr_snapshot_writer_sync(struct sr_snapshot_writer *writer, uint64_t versions,
+                            struct sr_err *err);
+/* Makes the transactions of the store sync, or, with the option defers_sync, not sync. A switch to
+ * the former syncs what has been written. SR_IO. */
+int sr_snapshot_writer_set_syncing(struct sr_snapshot_writer *writer, bool syncs,
+                                   struct sr_err *err);
+/* Checks the pages and the digest of the table `entries`. SR_CORRUPT, SR_IO. */
+int sr_snapshot_writer_check_entries(const struct sr_snapshot_writer *writer, struct sr_err *err);
+/* Starts to check all pages and tables on another thread, unless opening has done that. The store
+ * must not change until the next function has returned. */
+void sr_snapshot_writer_check_begin(struct sr_snapshot_writer *writer);
+/* Waits for that check, if it is running, and returns its result. */
+int sr_snapshot_writer_check_end(struct sr_snapshot_writer *writer, struct sr_err *err);
+
+/* writer_read_back.c: compares the synced state with the snapshot, checks its pages, and builds its
+ * indexes. It can be repeated after SR_NO_SPACE. SR_CORRUPT. SR_CLOSED: canceled. */
+int sr_snapshot_writer_read_back(struct sr_snapshot_writer *writer, struct sr_err *err);
 
 #endif
