@@ -51,7 +51,8 @@
 #define SR_LEVEL_MASTER_KEY_AGES 2
 /* Patterns in roles and in audit.read_prefixes, and the permissions of end users. */
 #define SR_LEVEL_PATTERNS 2
-/* The store ID in the position of a change feed, with which it survives a restore. */
+/* The store ID and the term in the position of a change feed, with which it survives a restore,
+ * and the last term of a gap. */
 #define SR_LEVEL_CONTINUED_FEEDS 2
 
 /* Ends the error for a data directory or backup in a format from before the first release. */

@@ -32,6 +32,7 @@
 #include "storage/raftlog/raftlog.h"
 #include "storage/state/backup/backups.h"
 #include "storage/state/control/row_level.h"
+#include "storage/state/policy/policy_state.h"
 #include "storage/state/state.h"
 
 /* ---- Identity ---- */
@@ -283,6 +284,7 @@ static int finish_state(struct sr_create *create, struct sr_store_point *ret, st
     if (create->skips_revisions) {
         SR_TRY(sr_store_skip_offline(store, create->origin.time_ms, create->takeover.shown_revision,
                                      err));
+        SR_TRY(sr_policy_state_keep_gaps(store, create->old_term, err));
     }
     SR_TRY(sr_audit_record_origin(store, &create->origin, err));
     SR_TRY_PREFIX(install_control_rows(create, store, create->control_rows, err), err,

@@ -102,6 +102,7 @@ struct sr_create {
     /* As in struct sr_create_history; the caller of a takeover sets them. */
     int64_t old_revision;
     uint64_t old_commit_ms;
+    uint64_t old_term; /* with skips_revisions: of the last entry that the source has applied */
     /* The backups that are part of that history, which the caller may add. It borrows from them. */
     struct sr_predecessors predecessors;
     struct sr_control_installed merged; /* finish adds what it installs */

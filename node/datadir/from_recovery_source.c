@@ -78,6 +78,7 @@ int sr_recover_create(struct sr_config *config, struct sr_recovery_source *sourc
      * lacks. */
     create.old_revision = point.revision;
     create.old_commit_ms = point.commit_ms;
+    create.old_term = source->last_term;
     SR_SHARED const Strongroom__BackupCatalog *catalog = sr_store_catalog(source->store);
     sr_predecessors_add_catalog(&create.predecessors, catalog, source->cluster_id);
     SR_TRY(make_state(&create, source, err));

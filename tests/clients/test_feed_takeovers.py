@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """Tests that a change feed continues after a restore or a recovery, and that its copy then equals the store (decision 0421).
 
-test_change_feed.py and test_mirror.py have the promotions.
+test_change_feed.py and test_mirror.py have most of the promotions.
 """
 
 import contextlib
@@ -9,6 +9,7 @@ import shutil
 
 import pytest
 
+from harness import failover
 from harness.backup import recover as recovering
 from harness.backup.restore import BackedUpCluster
 from harness.backup.site import unreachable
@@ -33,6 +34,8 @@ class Consumer:
             case "DELETE":
                 self.records.pop(change.key, None)
             case "PURGE":
+                if change.key in self.records and self.records[change.key][1] < change.before_revision:
+                    del self.records[change.key]
                 self.versions = {
                     one for one in self.versions if one[0] != change.key or one[2] >= change.before_revision
                 }
@@ -83,6 +86,16 @@ def restore(deployment, *options):
     done = accept_losses(done, SERVED_SINCE) if done.returncode != 0 else done
     assert done.returncode == 0, done.stdout + done.stderr
     deployment.start()
+
+
+def recover_from(cluster, node, source):
+    """The cluster has no backups, and so no key that could sign the takeover."""
+    recovering.backdate(source.data_dir)
+    done = recovering.recover(cluster, node, [source])
+    done = accept_losses(done, "takeover key") if done.returncode != 0 else done
+    assert done.returncode == 0, done.stdout + done.stderr
+    node.start()
+    cluster.wait_ready()
 
 
 def fork_of(client, strongroom, position):
@@ -197,6 +210,79 @@ def test_a_rehearsal_and_a_sibling_share_no_position_with_the_cluster(deployment
     client = connect()
     assert [fork_of(client, strongroom, position) for position in foreign] == [fork] * 4
     assert original.check(client) == []
+
+
+def test_a_position_survives_more_takeovers_than_the_timeline_has_gaps(deployment, connect, strongroom):
+    cluster, [node] = deployment.cluster, deployment.nodes
+    node.backup = None
+    node.write_config()
+    feed.start(cluster)
+    client = connect()
+    kept = Consumer(client)
+    fork = client.put(subject("a") + "plan", "rest")
+    assert node.stop() == 0
+    source = recovering.RecoverySource(node)
+    source.data_dir = shutil.copytree(node.data_dir, node.dir / "old")
+    cluster.start()
+    connect().put(subject("a") + "plan", "lost")
+    lost = Consumer(connect())
+    for number in range(5):
+        assert node.stop() == 0
+        recovering.move(node, f"recovered-{number}")
+        recover_from(cluster, node, source)
+        source = recovering.RecoverySource(node)
+        connect().put(subject("b") + "plan", str(number))
+    kept.check(connect())
+    assert fork_of(connect(), strongroom, lost.position) == fork
+
+
+@pytest.mark.parametrize("takeover", ["recovery", "promotion"])
+def test_an_uncommitted_write_does_not_pass_for_the_one_that_replaced_it(tmp_path, strongroom, takeover):
+    """Both have the same revision, and a compaction removes the commit time that distinguishes them."""
+    with feed.two_regions(tmp_path, voters=3) as deployment, contextlib.ExitStack() as stack:
+        cluster = deployment.cluster
+
+        def connect(**options):
+            return stack.enter_context(strongroom.Client(**feed.settings(cluster) | options))
+
+        for node in cluster.nodes:
+            node.backup = None
+            node.write_config()
+        feed.start(cluster)
+        leader, [standby] = cluster.wait_leader(), cluster.secondary
+        followers = [node for node in cluster.primary if node is not leader]
+        connect().put(subject("a") + "plan", "rest")
+        kept = Consumer(connect())
+        cluster.wait_caught_up()
+        failover.replicate(cluster)
+        failover.lose(followers)
+        # If the leader steps down first, no log has this write, and the position below is simply in the gap.
+        with pytest.raises(strongroom.errors.Error):
+            connect(endpoints=leader.endpoint, timeout=1).put("other", "never committed")
+        failover.lose([leader, standby])
+
+        cluster.nodes = followers
+        for node in followers:
+            node.start()
+        cluster.wait_ready()
+        connect().put(subject("a") + "plan", "lost")
+        lost = Consumer(connect())
+        failover.lose(followers)
+
+        if takeover == "recovery":
+            cluster.nodes, source = [leader], recovering.RecoverySource(leader)
+            recovering.move(leader, "recovered")
+            recover_from(cluster, leader, source)
+        else:
+            cluster.nodes = [standby]
+            standby.start()
+            failover.wait_leaderless([standby])
+            failover.promote(cluster)
+            cluster.wait_ready()
+        client = connect()
+        feed.compact(cluster, client)
+        fork_of(client, strongroom, lost.position)
+        kept.check(client)
 
 
 def test_a_position_from_feature_level_1_does_not_survive_a_restore(deployment, connect, strongroom):

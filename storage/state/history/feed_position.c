@@ -3,7 +3,7 @@
  * Packs and checks the position of a change feed. Integers are big-endian:
  *
  *    checksum u32, phase u8, cluster ID u64, the store's revision u64 and its commit time u64,
- *    revision u64, sub u32, store ID u64 if the phase has HAS_STORE_ID, next key
+ *    revision u64, sub u32, store ID u64 and Raft term u64 if the phase has HAS_STORE_ID, next key
  *
  * The checksum is a CRC-32C of the request's range and pattern, and of the rest. It catches a
  * position that is corrupt, or is used for other keys, either of which would silently skip
@@ -17,6 +17,10 @@
  * the gaps of the timeline then distinguish those. A position from feature level 1 has none, and so
  * survives only promotions. That is necessary, because release 0.9.0 can restore its history, and
  * omits some markers.
+ *
+ * A promotion or a recovery can apply entries that were never committed, and whose revisions a
+ * later leader has used for other writes. The commit time shows that only until a compaction
+ * removes the revision's events, so the position also has the term in which it was issued.
  */
 #include "storage/state/history/feed_position.h"
 
@@ -28,6 +32,7 @@
 #include "proto/message.h"
 #include "proto/rejection.h"
 #include "proto/shared.h"
+#include "storage/mvcc/history/retention.h"
 #include "storage/mvcc/store_internal.h"
 #include "storage/state/cluster/cluster.h"
 #include "storage/state/history/selection.h"
@@ -45,6 +50,7 @@ struct origin {
     uint64_t cluster_id;
     int64_t revision;
     uint64_t commit_ms;
+    uint64_t term; /* of the last applied entry; 0: unknown */
 };
 
 static uint64_t store_id_of(struct sr_store *store)
@@ -83,15 +89,55 @@ void sr_feed_position_pack(const struct sr_feed_position *position,
     sr_buf_append_u32(out, position->sub);
     if (has_store_id) {
         sr_buf_append_u64(out, store_id_of(view->store));
+        sr_buf_append_u64(out, view->state.term);
     }
     sr_buf_append(out, position->next_key.data, position->next_key.size);
     sr_put_u32(out->data, checksum_of(request, sr_buf_bytes(out)));
 }
 
-/* Whether @revision may be in a gap that the full @timeline has dropped. */
-static bool precedes_known_gaps(const struct sr_timeline *timeline, int64_t revision)
+/* What the takeovers since a revision have kept of the history before them. */
+struct fork {
+    int64_t revision;   /* the last one that all of them have kept; 0: there was no takeover */
+    uint64_t last_term; /* of the first of them, as in RevisionGap */
+};
+
+static struct fork fork_after(const struct sr_view *view, int64_t revision)
 {
-    return revision < timeline->gaps[SR_GAPS_MAX - 1].after;
+    struct fork fork = {0};
+    /* The timeline has the newest gap first, so this ends at the first takeover after @revision. */
+    struct sr_gap first = {0};
+    const struct sr_gap *gaps = view->state.timeline.gaps;
+    for (size_t i = 0; i < SR_GAPS_MAX && gaps[i].until > revision; i++) {
+        first = gaps[i];
+    }
+    fork.revision = first.after;
+    /* The policy has the terms, and the gaps that the timeline has dropped. A restore that stops
+     * within an archive can also have a gap from there that lies within its own. */
+    SR_AUTO(sr_retention_close) struct sr_retention retention = sr_view_retention(view);
+    for (size_t i = 0; retention.policy != NULL && i < retention.policy->n_gaps; i++) {
+        const Strongroom__V1__RevisionGap *gap = retention.policy->gaps[i];
+        if (gap->until > revision && gap->until <= first.until) {
+            first.until = gap->until;
+            fork.last_term = gap->last_term;
+            fork.revision = gap->after < fork.revision ? gap->after : fork.revision;
+        }
+    }
+    return fork;
+}
+
+/* Whether the takeovers since @origin have kept its revision, and with the same writes. */
+static bool is_kept(const struct sr_view *view, const struct origin *origin)
+{
+    /* A takeover skips all revisions that its predecessor may have issued after the fork, and those
+     * of earlier siblings. So a revision that it lacks is in a gap. */
+    struct fork fork = fork_after(view, origin->revision);
+    if (origin->revision > fork.revision) {
+        return false;
+    }
+    /* By Raft's guarantees, a log agrees with all that was committed up to its last term. A later
+     * leader may have replaced its end, so a position from then needs proof. */
+    return fork.last_term == 0 || origin->term <= fork.last_term ||
+           sr_history_has(view->store, origin->revision, origin->commit_ms);
 }
 
 /* Whether the cluster of @view is that of @origin, or has taken over its revision. */
@@ -102,12 +148,9 @@ static bool descends_from(const struct sr_view *view, const struct origin *origi
     if (origin->revision >= sr_timeline_restored_at(timeline)) {
         return is_same_cluster;
     }
-    /* A takeover skips all revisions that its predecessor may have issued after the fork, and those
-     * of earlier siblings. So a revision that it lacks is in a gap. */
     SR_SHARED const Strongroom__Membership *membership = sr_store_membership(view->store);
     return (is_same_cluster || origin->store_id == store_id_of(view->store)) &&
-           membership->rehearsal == NULL && !precedes_known_gaps(timeline, origin->revision) &&
-           !sr_timeline_skips(timeline, origin->revision);
+           membership->rehearsal == NULL && is_kept(view, origin);
 }
 
 /* Whether the history of @view has all that the cluster of @origin had at that moment. */
@@ -131,7 +174,10 @@ static enum sr_api_error unpack(const Strongroom__V1__ChangesRequest *request, s
     origin.commit_ms = sr_read_u64(&reader);
     ret->revision = (int64_t)sr_read_u64(&reader);
     ret->sub = sr_read_u32(&reader);
-    origin.store_id = (flagged_phase & HAS_STORE_ID) != 0 ? sr_read_u64(&reader) : 0;
+    if ((flagged_phase & HAS_STORE_ID) != 0) {
+        origin.store_id = sr_read_u64(&reader);
+        origin.term = sr_read_u64(&reader);
+    }
     struct sr_bytes key = sr_read_bytes(&reader, sr_reader_left(&reader));
     if (reader.failed || checksum != checksum_of(request, sr_bytes_from(request->position)) ||
         phase < SR_FEED_START || phase > SR_FEED_RESTORE || ret->revision < 1 ||
@@ -191,13 +237,7 @@ int64_t sr_feed_fork_revision(const Strongroom__V1__ChangesRequest *request,
         (void)sr_read_bytes(&reader, ISSUED_OFFSET);
         seen = (int64_t)sr_read_u64(&reader);
     }
-    /* The gaps are sorted from the newest, so this ends at the first takeover after @seen. */
-    const struct sr_gap *gaps = view->state.timeline.gaps;
-    int64_t fork = 0;
-    for (size_t i = 0; i < SR_GAPS_MAX && gaps[i].until > seen; i++) {
-        fork = gaps[i].after;
-    }
-    return precedes_known_gaps(&view->state.timeline, seen) ? 0 : fork;
+    return fork_after(view, seen).revision;
 }
 
 void sr_feed_position_close(struct sr_feed_position *position)

@@ -19,6 +19,7 @@
 #include "base/alloc.h"
 #include "base/check.h"
 #include "proto/internal_key.h"
+#include "proto/level.h"
 #include "proto/message.h"
 #include "proto/pending_action.h"
 #include "proto/subject.h"
@@ -210,11 +211,13 @@ static bool has_gap(const Strongroom__V1__PolicyState *state, struct sr_gap gap)
     return false;
 }
 
-int sr_policy_state_keep_gaps(struct sr_store *store, struct sr_err *err)
+int sr_policy_state_keep_gaps(struct sr_store *store, uint64_t last_term, struct sr_err *err)
 {
     const struct sr_gap *gaps = store->apply.timeline.gaps;
+    last_term = sr_apply_feature_level(store) >= SR_LEVEL_CONTINUED_FEEDS ? last_term : 0;
+    bool is_needed = last_term != 0 || gaps[SR_GAPS_MAX - 1].until != 0;
     /* Without a policy record, nothing is retained. */
-    if (gaps[SR_GAPS_MAX - 1].until == 0 || store->system_records[SR_SYSTEM_POLICY] == NULL) {
+    if (!is_needed || store->system_records[SR_SYSTEM_POLICY] == NULL) {
         return SR_OK;
     }
     SR_SHARED const Strongroom__V1__PolicyState *old =
@@ -229,10 +232,11 @@ int sr_policy_state_keep_gaps(struct sr_store *store, struct sr_err *err)
         list[i] = old->gaps[i];
     }
     for (size_t i = SR_GAPS_MAX; i-- > 0;) { /* the timeline has the newest first */
-        if (!has_gap(old, gaps[i])) {
+        if (gaps[i].until != 0 && !has_gap(old, gaps[i])) {
             strongroom__v1__revision_gap__init(&added[i]);
             added[i].after = gaps[i].after;
             added[i].until = gaps[i].until;
+            added[i].last_term = i == 0 ? last_term : 0;
             list[next.n_gaps++] = &added[i];
         }
     }

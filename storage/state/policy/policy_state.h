@@ -73,8 +73,12 @@ int sr_policy_state_install_holds(struct sr_store *store, Strongroom__V1__Policy
                                   struct sr_hold_set *holds, struct sr_err *err);
 /* Copies the gaps of a full timeline to the policy record, because the next takeover displaces the
  * oldest, and retained history outlives that. Every takeover must call this after it has added its
- * gap. Repeating it changes nothing. The thread and errors are those of sr_policy_state_install. */
-int sr_policy_state_keep_gaps(struct sr_store *store, struct sr_err *err);
+ * gap. Repeating it changes nothing. The thread and errors are those of sr_policy_state_install.
+ *
+ * A takeover that has applied a log passes the Raft term of its last entry as @last_term, and any
+ * other passes 0. The timeline has no space for that term, so it is copied with the gaps at once.
+ */
+int sr_policy_state_keep_gaps(struct sr_store *store, uint64_t last_term, struct sr_err *err);
 /* Removes the settings and the pending actions, so that a new cluster takes its initial policy.
  * Revocations, indexes, retained patterns, and holds stay, so that this neither admits a stolen
  * certificate nor releases history. Fails only if the store fails. A restore needs this if, for

@@ -653,7 +653,7 @@ int sr_control_install_finish(struct sr_control_install *install, struct sr_stor
     SR_TRY(sr_control_show_held_subjects(install, err));
     SR_TRY(sr_control_keep_own_erasures(install, err));
     SR_TRY(drop_shortenings(install, err));
-    SR_TRY(sr_policy_state_keep_gaps(store, err));
+    SR_TRY(sr_policy_state_keep_gaps(store, 0, err));
     *ret = count_rows(install);
     SR_TRY(sr_control_find_unenforced(install, &ret->unenforced, err));
     return sr_control_install_flush(install, err);

@@ -209,7 +209,7 @@ static int promote(struct sr_store *store, struct sr_statehash *hash,
     skip_revisions(&store->apply, before->lineage, next->lineage);
     sr_message_append(&packed, &next->base);
     SR_TRY(sr_membership_install(store, hash, sr_buf_bytes(&packed), err));
-    SR_TRY(sr_policy_state_keep_gaps(store, err));
+    SR_TRY(sr_policy_state_keep_gaps(store, sr_lineage_last(next->lineage)->last_term, err));
     return sr_backup_apply_promotion(store, hash, sr_lineage_last(next->lineage), err);
 }
 
