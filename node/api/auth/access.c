@@ -521,14 +521,24 @@ static bool authorize_cancellation(struct sr_api *api, struct sr_call *call)
     return caller.user[0] != 0 || api_is_caught_up(api, call);
 }
 
-/* An administrator without a user has no restrictions. The later checks reject any other caller
- * that cannot be identified. */
+/* Identifies the user of a listed administrator's certificate, whatever token @call has. The call
+ * keeps the rights of that certificate with any login, and even with an invalid one. */
+static enum sr_api_error identify_administrator(struct sr_api *api, const struct sr_call *call,
+                                                Strongroom__Caller *ret)
+{
+    struct sr_call without_login = *call;
+    without_login.token = "";
+    return api_identify(api, &without_login, ret);
+}
+
+/* A call is bound by the restrictions of its user, and by those of the administrator whose rights
+ * it uses. Otherwise that administrator could shed them by logging in as a new user. One without a
+ * user has none. The later checks reject any other caller that cannot be identified. */
 static enum sr_api_error check_restrictions(struct sr_api *api, const struct sr_call *call,
                                             const ProtobufCMessage *message, unsigned flags)
 {
-    Strongroom__Caller caller;
     if (((flags & (PRIVACY | ERASES)) == 0 && api_subject_of(message).len == 0) ||
-        api_identify(api, call, &caller) != SR_API_NONE) {
+        !api_auth_is_enabled(api)) {
         return SR_API_NONE;
     }
     const struct api_restricted_call restricted = {.method = sr_method_find(call->path)->id,
@@ -536,7 +546,19 @@ static enum sr_api_error check_restrictions(struct sr_api *api, const struct sr_
                                                    .flags = flags,
                                                    .is_administrator =
                                                        api_may_administer(api, call, message, 0)};
-    return api_check_restrictions(api_access(api), api->env->store, caller, &restricted);
+    Strongroom__Caller caller;
+    if (api_is_listed_admin(api, call)) {
+        enum sr_api_error error = identify_administrator(api, call, &caller);
+        if (error == SR_API_NONE) {
+            error = api_check_restrictions(api_access(api), api->env->store, caller, &restricted);
+        }
+        if (error != SR_API_NONE && error != SR_API_USER_EMPTY) {
+            return error;
+        }
+    }
+    return api_identify(api, call, &caller) == SR_API_NONE
+               ? api_check_restrictions(api_access(api), api->env->store, caller, &restricted)
+               : SR_API_NONE;
 }
 
 bool api_authorize_call(struct sr_api *api, struct sr_call *call, const ProtobufCMessage *message,

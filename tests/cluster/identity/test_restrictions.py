@@ -13,6 +13,7 @@ RESTRICTIONS = {
     "require-permitted-end-user": "END_USER_REQUIRED",
 }
 PERMITTED = "require-permitted-end-user"
+PASSWORD = "a long Password 12"
 
 
 def certificate(name):
@@ -103,6 +104,25 @@ def test_an_administrator_cannot_lift_their_own_restriction(cluster, restriction
     deputy, denial = certificate("deputy"), RESTRICTIONS[restriction]
     assert cluster.reason(deputy, "kv/range", key=KEY) == denial
     assert cluster.reason(deputy, "strongroom/erasure/erase", subject=SUBJECT, reason="test") == denial
+
+
+@pytest.mark.parametrize("is_valid", [True, False])
+def test_an_administrator_keeps_their_restriction_with_a_login(cluster, is_valid):
+    add_limit(cluster)
+    at_once(cluster, "user add deputy --no-password", "user grant-role deputy limit")
+    cluster.run("deputy", "user add alias", env={"STRONGROOM_NEW_PASSWORD": PASSWORD})
+    login = cluster.call(path="auth/authenticate", name="alias", password=PASSWORD, **certificate("deputy"))
+    headers = {"Authorization": login["token"] if is_valid else "invalid.1"}
+    purge = cluster.call(path="strongroom/policy/purge", key=KEY, reason="test", **certificate("root"))["pending_id"]
+    deputy, officer = ({**certificate(name), "headers": headers} for name in ("deputy", "officer"))
+    for path, fields in (
+        ("policy/confirm", {"id": purge}),
+        ("policy/get-retention", {"subject": SUBJECT}),
+        ("erasure/erase", {"subject": SUBJECT, "reason": "test"}),
+    ):
+        assert cluster.reason(deputy, "strongroom/" + path, **fields) == "END_USER_REQUIRED", path
+    assert cluster.reason(deputy, "strongroom/policy/cancel", id=purge) == "ok"
+    assert cluster.reason(officer, "strongroom/erasure/erase", subject=SUBJECT, reason="test") == "ok"
 
 
 def test_an_end_user_keeps_a_restriction(cluster):
