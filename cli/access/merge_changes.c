@@ -15,6 +15,9 @@
  * A row that is not newer may still be the later change, if the histories have diverged. It is then
  * a conflict, which the operator must decide (decision 0340).
  *
+ * The deletion of a user or a role waits if it lifts a restriction (decision 0412). So it does not
+ * stand for the removal of a password, a grant, or a permission, each of which gets its own call.
+ *
  * An attacker may have controlled the other cluster. So a row becomes a call only in three cases:
  * it narrows access; it prevents a change, as a hold or a cancellation does; or the server makes it
  * wait for a second administrator if it weakens protection. Everything else is
@@ -167,7 +170,7 @@ static void merge_password(const struct difference *difference)
 {
     const Strongroom__ControlPrincipal *user = difference->named->password->user;
     const char *caller = difference->changes->caller;
-    if (!stays(difference, SR_CONTROL_KIND(USER), user)) {
+    if (difference->other != NULL && !stays(difference, SR_CONTROL_KIND(USER), user)) {
         return; /* the user's own row is listed */
     }
     if (difference->own == NULL || (caller != NULL && strcmp(caller, user->name) == 0)) {
@@ -181,8 +184,24 @@ static void merge_password(const struct difference *difference)
                    &request.base);
 }
 
-/* A new grant would widen access, so it is only listed. A removed one needs no call if the merge
- * deletes its user. */
+/* Whether the running cluster's @role has a restriction. */
+static bool has_restriction(const struct difference *difference, const char *role)
+{
+    const struct sr_control_index *own = &difference->changes->own;
+    for (size_t i = 0; i < own->count; i++) {
+        const Strongroom__ControlValue *value = own->rows[i].id[0] == SR_CONTROL_KIND(RULE)
+                                                    ? merge_value_of(difference, &own->rows[i])
+                                                    : NULL;
+        if (value != NULL && sr_rule_kind_restricts(value->rule->rule->kind) &&
+            strcmp(value->rule->role->name, role) == 0) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* A new grant would widen access, so it is only listed. Revoking a role with a restriction waits,
+ * so it gets no call if a deletion implies it. That would only fill the list of pending actions. */
 static void merge_grant(const struct difference *difference)
 {
     const Strongroom__ControlGrant *grant = difference->named->grant;
@@ -192,14 +211,16 @@ static void merge_grant(const struct difference *difference)
     request.role = grant->role->name;
     if (difference->other != NULL) {
         list_only(difference);
-    } else if (stays(difference, SR_CONTROL_KIND(USER), grant->user)) {
+    } else if ((stays(difference, SR_CONTROL_KIND(USER), grant->user) &&
+                stays(difference, SR_CONTROL_KIND(ROLE), grant->role)) ||
+               !has_restriction(difference, grant->role->name)) {
         merge_add_call(difference, MERGE_RESTRICT, "revoke", SR_METHOD_AUTH_USER_REVOKE_ROLE,
                        &request.base);
     }
 }
 
 /* Leaves only the access that both clusters grant. There are three cases. If the other cluster
- * grants at least as much, or the running cluster lacks the permission or will lack the role, no
+ * grants at least as much, or the running cluster lacks the permission, no
  * call is needed. If it grants a part of READWRITE, granting that part replaces the own permission.
  * Otherwise they have nothing in common, and the own one is revoked. */
 static void merge_permission(const struct difference *difference)
@@ -208,7 +229,7 @@ static void merge_permission(const struct difference *difference)
         difference->other != NULL ? difference->other->permission->permission : NULL;
     const Strongroom__ControlPermission *own =
         difference->own != NULL ? difference->own->permission : NULL;
-    if (own == NULL || !stays(difference, SR_CONTROL_KIND(ROLE), own->role) ||
+    if (own == NULL ||
         (other != NULL && (other->permtype == own->permission->permtype ||
                            other->permtype == AUTHPB__PERMISSION__TYPE__READWRITE))) {
         if (other != NULL) {
@@ -248,11 +269,29 @@ static void merge_rule(const struct difference *difference)
     /* Access narrows if a grant is removed, or a restriction is added. */
     bool narrows = request.revoke ? sr_rule_kind_grants(rule->rule->kind)
                                   : sr_rule_kind_restricts(rule->rule->kind);
-    if (has_role && narrows) {
+    if (narrows && (has_role || request.revoke)) {
         merge_add_call(difference, MERGE_RESTRICT, request.revoke ? "remove" : "add",
                        SR_METHOD_AUTH_ROLE_CHANGE_RULE, &request.base);
     } else if (has_role || !request.revoke) {
         list_only(difference);
+    }
+}
+
+/* Whether the own row belongs to a user or a role that the other cluster has deleted. */
+static bool has_deleted_owner(const struct difference *difference)
+{
+    const Strongroom__ControlValue *own = difference->own;
+    switch (own->kind_case) {
+    case SR_CONTROL_KIND(PASSWORD):
+        return !stays(difference, SR_CONTROL_KIND(USER), own->password->user);
+    case SR_CONTROL_KIND(GRANT):
+        return !stays(difference, SR_CONTROL_KIND(USER), own->grant->user);
+    case SR_CONTROL_KIND(PERMISSION):
+        return !stays(difference, SR_CONTROL_KIND(ROLE), own->permission->role);
+    case SR_CONTROL_KIND(RULE):
+        return !stays(difference, SR_CONTROL_KIND(ROLE), own->rule->role);
+    default:
+        return false;
     }
 }
 
@@ -514,12 +553,23 @@ static int compare_row(struct merge_changes *changes, const struct sr_control_ro
         SR_TRY(sr_control_value_unpack(row, &arena, &other_value, err));
     }
     sr_check(own_value != NULL || other_value != NULL);
-    translate(&(struct difference){.changes = changes,
-                                   .arena = &arena,
-                                   .row = row,
-                                   .own = own_value,
-                                   .other = other_value,
-                                   .named = other_value != NULL ? other_value : own_value});
+    struct difference difference = {.changes = changes,
+                                    .arena = &arena,
+                                    .row = row,
+                                    .own = own_value,
+                                    .other = other_value,
+                                    .named = other_value != NULL ? other_value : own_value};
+    /* If the other cluster has created a name again, a row of that name is two changes: the removal
+     * of the own fact, and a new one. */
+    if (own_value != NULL && other_value != NULL && merge_is_newer(changes, row) &&
+        has_deleted_owner(&difference)) {
+        struct difference removal = difference;
+        removal.other = NULL;
+        removal.named = own_value;
+        translate(&removal);
+        difference.own = NULL;
+    }
+    translate(&difference);
     return SR_OK;
 }
 

@@ -461,7 +461,8 @@ static bool is_done_already(enum sr_api_error error)
 }
 
 /* If the server rejects a change as invalid, the merge continues. Otherwise, one change that it
- * always rejects, such as the deletion of root, would block all that follow it. A rejected hold or
+ * always rejects, such as the deletion of root, would block all that follow it. The same holds if
+ * too many actions are pending, because the later changes may need no wait. A rejected hold or
  * cancellation does stop the merge, because erasures must not continue without it. So does any
  * other kind of error. */
 static int make_change(struct merge *merge, const struct merge_change *change)
@@ -498,7 +499,8 @@ static int make_change(struct merge *merge, const struct merge_change *change)
      * policy, so the merge continues for now, and carry_out stops before it is recorded. */
     bool lacks_pattern = error == SR_API_NOT_A_SUBJECT || error == SR_API_HOLD_PREFIX;
     if ((change->phase == MERGE_PROTECT && !lacks_pattern) ||
-        (code != SR_GRPC_INVALID_ARGUMENT && code != SR_GRPC_FAILED_PRECONDITION)) {
+        (code != SR_GRPC_INVALID_ARGUMENT && code != SR_GRPC_FAILED_PRECONDITION &&
+         error != SR_API_TOO_MANY_PENDING)) {
         (void)sr_err_prefix(&err, "%.200s", text_of_change(change));
         return sr_remote_fail(merge->remote, &err);
     }

@@ -196,6 +196,42 @@ def test_a_merge_only_narrows_roles(site):
     ]
 
 
+def test_deletions_that_wait_delay_no_other_removal_of_access(site):
+    leavers = [f"web{i}" for i in range(17)]  # one more than can wait
+    run(
+        site.cluster,
+        *(f"role add {name}" for name in ("care", "night", "ward")),
+        *(f"role grant-permission {name} read person/ --prefix" for name in ("care", "ward")),
+        *(f"role require-attribution {name} person/ --prefix" for name in ("care", "ward")),
+        *(f"user add {name} --no-password" for name in ("root", "app", *leavers)),
+        *(f"user grant-role {name} root" for name in ("root", "app")),
+        *(f"user grant-role {name} care" for name in leavers),
+        "user grant-role web0 night",
+        "auth enable",
+    )
+
+    def change(old):
+        run(old, "role revoke-permission care person/ --prefix", "identity revoke leaver")
+        for line in *(f"user delete {name}" for name in leavers), "role delete care", "role delete ward":
+            run(old, line)
+            confirm_all(old, "access")
+        run(old, "role add ward", "role grant-permission ward read person/ --prefix")
+        confirm_all(old, "access")
+
+    new = miss(site, change)
+    done = merge(site, new, "--accept", re.search(r"--accept ([0-9a-f]+)", merge(site, new).stderr)[1])
+    assert done.returncode == 1 and "web0" in users(new)
+    for role in "care", "ward":
+        assert [one["access"] for one in cli_json(new, "role", "get", role)] == ["require-attribution"]
+    assert cli_json(new, "user", "get", "web0") == [{"roles": ["care"]}]
+    assert [row["identity"] for row in cli_json(new, "identity", "list")] == ["leaver"]
+
+    confirm_all(new, "access")
+    merge(site, new, "--accept", re.search(r"--accept ([0-9a-f]+)", merge(site, new).stderr)[1])
+    confirm_all(new, "access")
+    assert (texts(accept(site, new, merge(site, new))), users(new)) == ([], ["app", "root"])
+
+
 def test_a_changed_password_is_cleared_and_its_hash_is_not_printed(site):
     run(site.cluster, "user add ann", env={"STRONGROOM_NEW_PASSWORD": "the leaked password"})
     new = miss(site, lambda old: run(old, "user passwd ann", env={"STRONGROOM_NEW_PASSWORD": "the chosen password"}))
