@@ -13,6 +13,7 @@
 #include "cli/policy/access_changes.h"
 #include "proto/pending_action.h"
 #include "storage/policy/diff.h"
+#include "storage/policy/patterns.h"
 #include "storage/state/review/changes.h"
 
 #define POLL_MS  100
@@ -259,10 +260,23 @@ static void warn_of_unused(const Strongroom__V1__PolicyState *state, const struc
     }
 }
 
+/* Loading a file cannot check this, because it depends on the policy in @state. */
+static int check_claims(const struct sr_policy *policy, const Strongroom__V1__PolicyState *state,
+                        struct sr_err *err)
+{
+    SR_AUTO(sr_policy_close) struct sr_policy current = {0};
+    SR_TRY(sr_policy_unpack(state->settings, state->n_settings, &current, err));
+    return sr_policy_check_claims(policy, &current, err);
+}
+
 static int compare_with(struct command_context *ctx, const struct sr_policy *policy)
 {
     const Strongroom__V1__PolicyGetResponse *response =
         policy_fetch(command_remote(ctx), false, &ctx->err);
+    if (response != NULL && check_claims(policy, response->state, &ctx->err) != SR_OK) {
+        return output_failure(ctx->command, EXIT_USAGE, "see docs/operations/policy.md", "%s: %s",
+                              ctx->args[0], ctx->err.text);
+    }
     json_t *changes = response != NULL
                           ? policy_print_changes(&ctx->remote, response->state, policy, &ctx->err)
                           : NULL;

@@ -22,6 +22,7 @@
 #include "storage/encryption/algorithms.h"
 #include "storage/encryption/archive_key.h"
 #include "storage/oidc/key_set.h"
+#include "storage/policy/patterns.h"
 
 /* ---- IDs ---- */
 
@@ -164,7 +165,15 @@ static int fill(const struct sr_config_source *source, const char *policy_path,
     }
     SR_TRY(sr_algorithms_check(SR_ALGORITHMS_NODE, err));
     policy_path = policy_path != NULL ? policy_path : config->cluster.initial_policy;
-    return policy_path != NULL ? load_policy(policy_path, config, err) : SR_OK;
+    if (policy_path == NULL) {
+        return SR_OK;
+    }
+    SR_TRY(load_policy(policy_path, config, err));
+    if (sr_policy_check_claims(&config->policy, &(struct sr_policy){0}, err) != SR_OK) {
+        (void)sr_err_prefix(err, "%s", policy_path);
+        return SR_INVALID;
+    }
+    return SR_OK;
 }
 
 static int load_source(const struct sr_config_source *source, const char *policy_path,

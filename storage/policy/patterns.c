@@ -6,6 +6,7 @@
 #include "storage/policy/patterns.h"
 
 #include <stdio.h>
+#include <string.h>
 
 #include "base/alloc.h"
 #include "proto/key_pattern.h"
@@ -71,35 +72,43 @@ static struct survey survey_of(const struct sr_policy *policy)
     return survey;
 }
 
-static int reject_claim(const struct sr_config_source *source, const char *pattern,
-                        const char *list, unsigned number, struct sr_err *err)
+static int reject_claim(const char *pattern, const char *list, unsigned number, struct sr_err *err)
 {
     const char *rule = sr_pattern_check_no_claim(pattern);
-    char path[SR_CONFIG_PATH_MAX];
-    if (rule == NULL) {
-        return SR_OK;
-    }
-    (void)snprintf(path, sizeof(path), "%s[%u]", list, number);
-    return sr_config_reject(source, err, path, "%s", rule);
+    return rule != NULL ? sr_err_set(err, SR_INVALID, "%s[%u]: %s", list, number, rule) : SR_OK;
 }
 
-/* These settings have always been patterns, in which braces are ordinary characters. */
-static int reject_other_claims(const struct sr_config_source *source,
-                               const struct sr_policy *policy, struct sr_err *err)
+static bool retains(const struct sr_policy *policy, const char *keys)
+{
+    for (unsigned i = 0; i < policy->storage.retention_count; i++) {
+        if (strcmp(policy->storage.retention[i].keys, keys) == 0) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* These settings have always been patterns, in which braces are ordinary characters. Dropping a
+ * dictionary's entry or an index's declaration loses nothing, so they need no exception. */
+int sr_policy_check_claims(const struct sr_policy *policy, const struct sr_policy *current,
+                           struct sr_err *err)
 {
     for (unsigned i = 0; i < policy->erasure.subjects_count; i++) {
-        SR_TRY(reject_claim(source, policy->erasure.subjects[i], "erasure.subjects", i, err));
+        const char *pattern = policy->erasure.subjects[i];
+        if (!sr_policy_lists(current->erasure.subjects, current->erasure.subjects_count, pattern)) {
+            SR_TRY(reject_claim(pattern, "erasure.subjects", i, err));
+        }
     }
     for (unsigned i = 0; i < policy->storage.retention_count; i++) {
-        SR_TRY(
-            reject_claim(source, policy->storage.retention[i].keys, "storage.retention", i, err));
+        if (!retains(current, policy->storage.retention[i].keys)) {
+            SR_TRY(reject_claim(policy->storage.retention[i].keys, "storage.retention", i, err));
+        }
     }
     for (unsigned i = 0; i < policy->storage.dictionaries_count; i++) {
-        SR_TRY(reject_claim(source, policy->storage.dictionaries[i].keys, "storage.dictionaries", i,
-                            err));
+        SR_TRY(reject_claim(policy->storage.dictionaries[i].keys, "storage.dictionaries", i, err));
     }
     for (unsigned i = 0; i < policy->indexes_count; i++) {
-        SR_TRY(reject_claim(source, policy->indexes[i].keys, "indexes", i, err));
+        SR_TRY(reject_claim(policy->indexes[i].keys, "indexes", i, err));
     }
     return SR_OK;
 }
@@ -108,11 +117,8 @@ int sr_policy_load_patterns(const struct sr_config_source *source, struct sr_pol
                             struct sr_err *err)
 {
     const struct survey survey = survey_of(policy);
-    if (source->file != NULL) {
-        SR_TRY(reject_other_claims(source, policy, err));
-        if (survey.pattern_path[0] != 0 && policy->notation == NULL) {
-            policy->notation = sr_strdup(SR_NOTATION_PATTERNS);
-        }
+    if (source->file != NULL && survey.pattern_path[0] != 0 && policy->notation == NULL) {
+        policy->notation = sr_strdup(SR_NOTATION_PATTERNS);
     }
     return policy->notation != NULL && survey.violated_rule != NULL
                ? sr_config_reject(source, err, survey.invalid_path, "%s", survey.violated_rule)
@@ -121,7 +127,6 @@ int sr_policy_load_patterns(const struct sr_config_source *source, struct sr_pol
 
 int sr_policy_check_notation(const struct sr_policy *policy, struct sr_err *err)
 {
-    SR_TRY(reject_other_claims(&(struct sr_config_source){0}, policy, err));
     const struct survey survey = survey_of(policy);
     return policy->notation == NULL && survey.pattern_path[0] != 0
                ? sr_err_set(err, SR_INVALID,

@@ -18,9 +18,14 @@
  * key and the rule. */
 int sr_policy_load_patterns(const struct sr_config_source *source, struct sr_policy *policy,
                             struct sr_err *err);
-/* SR_INVALID: @policy has entries that look like patterns, but lacks `notation`, or has a claim
- * outside a grant. A node checks that before it proposes a policy. Apply cannot, because a member
- * of 0.9.0 would accept it. */
+/* SR_INVALID: @policy has entries that look like patterns, but lacks `notation`. A node checks that
+ * before it proposes a policy. Apply cannot, because a member of 0.9.0 would accept it. */
 int sr_policy_check_notation(const struct sr_policy *policy, struct sr_err *err);
+/* SR_INVALID: @policy has a claim outside a grant. Apply cannot check that either. The subjects and
+ * retention rules that @current has from 0.9.0 pass, because their braces may be literal. A subject
+ * pattern can never be removed, so rejecting it would prevent every change of the policy. For an
+ * initial policy, @current is zeroed. */
+int sr_policy_check_claims(const struct sr_policy *policy, const struct sr_policy *current,
+                           struct sr_err *err);
 
 #endif

@@ -170,7 +170,8 @@ static void handle_apply(struct sr_api *api, struct sr_call *call, ProtobufCMess
     Strongroom__V1__PolicyApplyRequest *request = (Strongroom__V1__PolicyApplyRequest *)message;
     SR_AUTO(sr_policy_close) struct sr_policy policy = {0};
     struct sr_err err = {0};
-    if (load_request(request, &policy, &err) != SR_OK) {
+    if (load_request(request, &policy, &err) != SR_OK ||
+        sr_policy_check_claims(&policy, api_policy(api), &err) != SR_OK) {
         fail_invalid(call, &err);
         return;
     }

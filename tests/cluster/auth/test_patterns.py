@@ -126,3 +126,11 @@ def test_the_api_rejects_a_claim_outside_a_grant(one_node):
     for method in "History/Export", "History/Changes":
         assert send(node, method, text(1, b"t") + text(2, b"u") + text(3, b"tenant/*/")) == "ok"
         assert "not a key pattern" in send(node, method, text(1, b"t") + text(2, b"u") + text(3, b"tenant/{org}/"))
+
+
+def test_an_initial_policy_has_no_claim_outside_a_grant(one_node):
+    [node] = one_node.nodes
+    node.subjects = ["tenant/{org}/*/"]
+    node.write_config()
+    failed = node.run_once()
+    assert failed.returncode != 0 and "erasure.subjects[0]: only a grant" in failed.stderr

@@ -4,6 +4,7 @@
  * proposed.
  */
 #include "storage/policy/diff.h"
+#include "storage/policy/patterns.h"
 #include "storage/state/audit/audit.h"
 #include "storage/state/subject/erasure.h"
 #include "tests/unit/storage/audit_commands.h"
@@ -30,6 +31,35 @@ static enum sr_policy_order order_of(const char *from, const char *to)
     sr_policy_close(&policies[0]);
     sr_policy_close(&policies[1]);
     return order;
+}
+
+static int check_claims(const char *from, const char *to)
+{
+    struct sr_policy policies[2];
+    struct sr_err err = {0};
+    for (int i = 0; i < 2; i++) {
+        const Strongroom__V1__PolicyApplyRequest *request = policy_settings(i == 0 ? from : to);
+        fixture_ok(sr_policy_unpack(request->settings, request->n_settings, &policies[i], &err),
+                   &err);
+    }
+    int status = sr_policy_check_claims(&policies[1], &policies[0], &err);
+    sr_policy_close(&policies[0]);
+    sr_policy_close(&policies[1]);
+    return status;
+}
+
+#define BRACED_SUBJECTS  "erasure.subjects[0]={eu}/p/*/ "
+#define BRACED_RETENTION "storage.retention[0].keys={eu}/p/ storage.retention[0].period=1d "
+
+static void only_the_braces_of_the_current_policy_may_stay(void **state)
+{
+    (void)state;
+    const char *current = BRACED_SUBJECTS BRACED_RETENTION;
+    assert_int_equal(check_claims(current, BRACED_SUBJECTS BRACED_RETENTION ADMINS), SR_OK);
+    assert_int_equal(check_claims(current, BRACED_SUBJECTS "erasure.subjects[1]={us}/p/*/"),
+                     SR_INVALID);
+    assert_int_equal(check_claims(BRACED_SUBJECTS, current), SR_INVALID);
+    assert_int_equal(check_claims(BRACED_RETENTION, current), SR_INVALID);
 }
 
 static void each_setting_has_a_weaker_direction(void **state)
@@ -243,6 +273,7 @@ static void an_action_of_a_certificate_that_a_merge_revokes_never_takes_effect(v
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        TEST(only_the_braces_of_the_current_policy_may_stay),
         TEST(each_setting_has_a_weaker_direction),
         TEST(only_the_first_initial_policy_applies),
         TEST(a_weakening_waits_for_committed_time),
