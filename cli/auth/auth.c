@@ -22,6 +22,13 @@ static uint64_t pending_id_of(const struct sr_remote *remote)
     return id != NULL ? strtoull(id, NULL, 10) : 0;
 }
 
+void auth_warn_of_waiting_removal(void)
+{
+    (void)fflush(stdout); /* the result precedes the warning */
+    output_warning("no one has lost access yet; to lock a user out now, run "
+                   "`strongroom identity revoke NAME`");
+}
+
 enum auth_outcome auth_call(struct command_context *ctx, enum sr_method_id method,
                             const ProtobufCMessage *request, const char *done)
 {
@@ -43,6 +50,10 @@ enum auth_outcome auth_call(struct command_context *ctx, enum sr_method_id metho
         "not in effect yet: it widens access, so it waits until "
         "a second administrator runs `strongroom pending confirm %" PRIu64 "`\n",
         id);
+    if (method == SR_METHOD_AUTH_USER_DELETE || method == SR_METHOD_AUTH_USER_REVOKE_ROLE ||
+        method == SR_METHOD_AUTH_ROLE_DELETE) {
+        auth_warn_of_waiting_removal();
+    }
     return AUTH_PENDING;
 }
 

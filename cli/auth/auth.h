@@ -21,4 +21,8 @@ int auth_change(struct command_context *ctx, enum sr_method_id method,
 /* Prints @count @names, one per line or as the JSON array @field. Returns EXIT_DONE. */
 int auth_print_names(const char *field, char *const *names, size_t count);
 
+/* Warns that a removal of access has become a pending action. The command still exits with 0, so an
+ * operator could believe that a leaked user is locked out. */
+void auth_warn_of_waiting_removal(void);
+
 #endif

@@ -10,6 +10,7 @@
 
 #include "base/utf8.h"
 #include "cli/access/witness.h"
+#include "cli/auth/auth.h"
 #include "cli/policy/access_changes.h"
 #include "proto/pending_action.h"
 #include "storage/policy/diff.h"
@@ -207,6 +208,19 @@ static uint64_t pending_policy(const Strongroom__V1__PolicyState *state)
     return 0;
 }
 
+/* Whether one of @changes, as sr_access_change_describe words them, takes something from a user or
+ * a role. */
+static bool removes_access(const json_t *changes)
+{
+    for (size_t i = 0; i < json_array_size(changes); i++) {
+        const char *text = json_string_value(json_object_get(json_array_get(changes, i), "change"));
+        if (text != NULL && (strstr(text, "delete ") == text || strstr(text, "revoke ") == text)) {
+            return true;
+        }
+    }
+    return false;
+}
+
 static int apply(struct command_context *ctx, const struct sr_policy *policy, json_t *changes,
                  uint64_t earlier_id)
 {
@@ -229,11 +243,15 @@ static int apply(struct command_context *ctx, const struct sr_policy *policy, js
     json_t *result = json_pack("{sI sb so}", "version", (json_int_t)response->version, "changed",
                                response->changed, "changes", changes);
     if (response->pending_id != 0) {
+        bool is_removal = removes_access(changes); /* printing the result frees them */
         json_object_set_new(result, "pending_id", json_integer((json_int_t)response->pending_id));
         output_result(result,
                       "not in effect yet: it waits until a second "
                       "administrator runs `strongroom pending confirm %" PRIu64 "`\n",
                       response->pending_id);
+        if (is_removal) {
+            auth_warn_of_waiting_removal();
+        }
         return had_no_effect ? witness_check(&ctx->remote) : witness_await(&ctx->remote);
     }
     policy_await_version(&ctx->remote, response->version);

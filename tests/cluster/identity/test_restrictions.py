@@ -93,6 +93,18 @@ def test_one_administrator_still_locks_a_restricted_application_out(cluster):
     assert "app" not in cluster.strongroom("user", "list", client="root").stdout.split()
 
 
+def test_a_removal_that_waits_shows_how_to_lock_a_user_out(cluster):
+    def warns(*arguments):
+        return "identity revoke NAME" in cluster.strongroom(*arguments, client="root").stderr
+
+    for line in "user delete app", "user revoke-role app application", "role delete application":
+        assert warns(*line.split()), line
+    assert not warns("user", "grant-role", "rota", "manager")
+    for users, expected in (USERS[1:], True), ([*USERS, {"name": "web", "roles": ["loader"]}], False):
+        assert cluster.declare("root", access={"users": users, "roles": ROLES, "prune": True})["pending_id"]
+        assert warns("policy", "apply", cluster.dir / "declared.yaml") == expected
+
+
 @pytest.mark.parametrize("restriction", RESTRICTIONS)
 def test_an_administrator_cannot_lift_their_own_restriction(cluster, restriction):
     add_limit(cluster, restriction)
