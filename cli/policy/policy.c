@@ -10,9 +10,11 @@
 
 #include "base/utf8.h"
 #include "cli/access/witness.h"
+#include "cli/auth/auth.h"
 #include "cli/policy/access_changes.h"
 #include "proto/pending_action.h"
 #include "storage/policy/diff.h"
+#include "storage/policy/patterns.h"
 #include "storage/state/review/changes.h"
 
 #define POLL_MS  100
@@ -206,6 +208,19 @@ static uint64_t pending_policy(const Strongroom__V1__PolicyState *state)
     return 0;
 }
 
+/* Whether one of @changes, as sr_access_change_describe words them, takes something from a user or
+ * a role. */
+static bool removes_access(const json_t *changes)
+{
+    for (size_t i = 0; i < json_array_size(changes); i++) {
+        const char *text = json_string_value(json_object_get(json_array_get(changes, i), "change"));
+        if (text != NULL && (strstr(text, "delete ") == text || strstr(text, "revoke ") == text)) {
+            return true;
+        }
+    }
+    return false;
+}
+
 static int apply(struct command_context *ctx, const struct sr_policy *policy, json_t *changes,
                  uint64_t earlier_id)
 {
@@ -228,11 +243,15 @@ static int apply(struct command_context *ctx, const struct sr_policy *policy, js
     json_t *result = json_pack("{sI sb so}", "version", (json_int_t)response->version, "changed",
                                response->changed, "changes", changes);
     if (response->pending_id != 0) {
+        bool is_removal = removes_access(changes); /* printing the result frees them */
         json_object_set_new(result, "pending_id", json_integer((json_int_t)response->pending_id));
         output_result(result,
                       "not in effect yet: it waits until a second "
                       "administrator runs `strongroom pending confirm %" PRIu64 "`\n",
                       response->pending_id);
+        if (is_removal) {
+            auth_warn_of_waiting_removal();
+        }
         return had_no_effect ? witness_check(&ctx->remote) : witness_await(&ctx->remote);
     }
     policy_await_version(&ctx->remote, response->version);
@@ -259,10 +278,23 @@ static void warn_of_unused(const Strongroom__V1__PolicyState *state, const struc
     }
 }
 
+/* Loading a file cannot check this, because it depends on the policy in @state. */
+static int check_claims(const struct sr_policy *policy, const Strongroom__V1__PolicyState *state,
+                        struct sr_err *err)
+{
+    SR_AUTO(sr_policy_close) struct sr_policy current = {0};
+    SR_TRY(sr_policy_unpack(state->settings, state->n_settings, &current, err));
+    return sr_policy_check_claims(policy, &current, err);
+}
+
 static int compare_with(struct command_context *ctx, const struct sr_policy *policy)
 {
     const Strongroom__V1__PolicyGetResponse *response =
         policy_fetch(command_remote(ctx), false, &ctx->err);
+    if (response != NULL && check_claims(policy, response->state, &ctx->err) != SR_OK) {
+        return output_failure(ctx->command, EXIT_USAGE, "see docs/operations/policy.md", "%s: %s",
+                              ctx->args[0], ctx->err.text);
+    }
     json_t *changes = response != NULL
                           ? policy_print_changes(&ctx->remote, response->state, policy, &ctx->err)
                           : NULL;

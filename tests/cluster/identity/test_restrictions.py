@@ -13,6 +13,7 @@ RESTRICTIONS = {
     "require-permitted-end-user": "END_USER_REQUIRED",
 }
 PERMITTED = "require-permitted-end-user"
+PASSWORD = "a long Password 12"
 
 
 def certificate(name):
@@ -92,6 +93,18 @@ def test_one_administrator_still_locks_a_restricted_application_out(cluster):
     assert "app" not in cluster.strongroom("user", "list", client="root").stdout.split()
 
 
+def test_a_removal_that_waits_shows_how_to_lock_a_user_out(cluster):
+    def warns(*arguments):
+        return "identity revoke NAME" in cluster.strongroom(*arguments, client="root").stderr
+
+    for line in "user delete app", "user revoke-role app application", "role delete application":
+        assert warns(*line.split()), line
+    assert not warns("user", "grant-role", "rota", "manager")
+    for users, expected in (USERS[1:], True), ([*USERS, {"name": "web", "roles": ["loader"]}], False):
+        assert cluster.declare("root", access={"users": users, "roles": ROLES, "prune": True})["pending_id"]
+        assert warns("policy", "apply", cluster.dir / "declared.yaml") == expected
+
+
 @pytest.mark.parametrize("restriction", RESTRICTIONS)
 def test_an_administrator_cannot_lift_their_own_restriction(cluster, restriction):
     add_limit(cluster, restriction)
@@ -103,6 +116,25 @@ def test_an_administrator_cannot_lift_their_own_restriction(cluster, restriction
     deputy, denial = certificate("deputy"), RESTRICTIONS[restriction]
     assert cluster.reason(deputy, "kv/range", key=KEY) == denial
     assert cluster.reason(deputy, "strongroom/erasure/erase", subject=SUBJECT, reason="test") == denial
+
+
+@pytest.mark.parametrize("is_valid", [True, False])
+def test_an_administrator_keeps_their_restriction_with_a_login(cluster, is_valid):
+    add_limit(cluster)
+    at_once(cluster, "user add deputy --no-password", "user grant-role deputy limit")
+    cluster.run("deputy", "user add alias", env={"STRONGROOM_NEW_PASSWORD": PASSWORD})
+    login = cluster.call(path="auth/authenticate", name="alias", password=PASSWORD, **certificate("deputy"))
+    headers = {"Authorization": login["token"] if is_valid else "invalid.1"}
+    purge = cluster.call(path="strongroom/policy/purge", key=KEY, reason="test", **certificate("root"))["pending_id"]
+    deputy, officer = ({**certificate(name), "headers": headers} for name in ("deputy", "officer"))
+    for path, fields in (
+        ("policy/confirm", {"id": purge}),
+        ("policy/get-retention", {"subject": SUBJECT}),
+        ("erasure/erase", {"subject": SUBJECT, "reason": "test"}),
+    ):
+        assert cluster.reason(deputy, "strongroom/" + path, **fields) == "END_USER_REQUIRED", path
+    assert cluster.reason(deputy, "strongroom/policy/cancel", id=purge) == "ok"
+    assert cluster.reason(officer, "strongroom/erasure/erase", subject=SUBJECT, reason="test") == "ok"
 
 
 def test_an_end_user_keeps_a_restriction(cluster):
