@@ -116,6 +116,22 @@ int sr_storage_check(const struct sr_config *config, const struct sr_datadir *di
     return sr_removal_check(config, dir, storage.store, err);
 }
 
+/* A snapshot is verified before it is marked as complete, and the node then restarts within its
+ * process. Another check would keep it down for a time that grows with the store. But a snapshot
+ * that an earlier process has left can have been on the disk for any time, as during a power
+ * outage, so it is checked again before the intact state is deleted. */
+static int install_snapshot(const struct sr_datadir *dir, struct sr_install_options options,
+                            struct sr_err *err)
+{
+    /* An installation leaves no complete snapshot, so any later one is of this process. After a
+     * failure this is false, because the next attempt can wait for disk space for any time. */
+    static bool has_succeeded;
+    options.checks_fully = !SR_TAKE(has_succeeded);
+    SR_TRY(sr_install(dir, &options, err));
+    has_succeeded = true;
+    return SR_OK;
+}
+
 int sr_storage_open(const struct sr_config *config, struct sr_datadir *dir, struct sr_storage *ret,
                     struct sr_err *err)
 {
@@ -125,9 +141,7 @@ int sr_storage_open(const struct sr_config *config, struct sr_datadir *dir, stru
                "reason=\"state/needs-check exists: the node detected corruption or crashed\"");
     }
     struct sr_install_options options = options_of(config, dir, needs_check);
-    /* A snapshot was checked in full before it was marked as complete. Repeating that would keep
-     * the node down for a time that grows with the store. */
-    SR_TRY(sr_install(dir, &options, err));
+    SR_TRY(install_snapshot(dir, options, err));
     SR_TRY(open_both(config, &options, ret, err));
     sr_log(SR_LOG_INFO, "node", "storage open",
            "revision=%" PRId64 " durable_index=%" PRIu64 " log_first=%" PRIu64 " log_last=%" PRIu64

@@ -28,6 +28,7 @@
 #include "base/log.h"
 #include "node/consensus/core/log_start.h"
 #include "proto/file_names.h"
+#include "storage/mvcc/scrub.h"
 #include "storage/state/state.h"
 
 struct paths {
@@ -169,14 +170,18 @@ struct installation {
 static int read_point(struct installation *installation, const char *path, struct sr_err *err)
 {
     struct sr_store_options options = installation->options->store;
+    bool checks_fully = installation->options->checks_fully;
     struct sr_store *store = NULL;
     options.dir = path;
+    options.check_bytes_max = checks_fully ? 0 : options.check_bytes_max;
     /* Otherwise a missing database would be created, and pass for an empty state. */
     options.must_exist = true;
     SR_TRY(sr_store_open(&options, &store, err));
     sr_store_point(store, &installation->point);
+    /* Opening checks the pages, but not the values that are in them. */
+    int status = checks_fully ? sr_scrub_all(store, err) : SR_OK;
     sr_store_close(store);
-    return SR_OK;
+    return status;
 }
 
 static int open_log(struct installation *installation, struct sr_err *err)

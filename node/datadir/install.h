@@ -41,6 +41,8 @@ int sr_shred_subject_keys(const char *state_path, struct sr_err *err);
 struct sr_install_options {
     struct sr_store_options store; /* dir is ignored */
     struct sr_raftlog_options log;
+    /* Check all pages and records of the snapshot first, whatever store.check_bytes_max is. */
+    bool checks_fully;
 };
 
 /* Installs the complete snapshot in DIR/incoming, if there is one. Call it at every startup, before

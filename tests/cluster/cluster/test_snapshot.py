@@ -3,6 +3,7 @@
 
 import json
 import random
+import signal
 import threading
 import time
 
@@ -73,6 +74,46 @@ def test_a_lagging_follower_receives_a_snapshot(lagging):
     follower.start()
     check_equal(cluster, follower)
     assert not installed(follower, 2)
+
+
+def stop_before_installation(cluster, follower):
+    """Lets the follower receive and verify a snapshot, and exit because it cannot move its old state aside."""
+    others = [node for node in cluster.nodes if node is not follower]
+    obstacle = follower.data_dir / "replaced" / "obstacle"  # it would fail the start too, so it comes later
+    opened = follower.log().count('msg="storage open"')
+    try:
+        for node in others:
+            node.process.send_signal(signal.SIGSTOP)
+        follower.start()
+        wait_for(lambda: follower.log().count('msg="storage open"') > opened, "the follower to start")
+        obstacle.mkdir(parents=True)
+    finally:
+        for node in others:
+            node.process.send_signal(signal.SIGCONT)
+    assert follower.wait_exit() != 0 and (follower.data_dir / "incoming" / "complete").exists()
+    obstacle.rmdir()
+
+
+@pytest.mark.parametrize("corruption", ["pages", "value"])
+def test_a_snapshot_that_is_corrupted_while_the_node_is_down_is_rejected(lagging, corruption):
+    cluster, follower = lagging
+    cluster.storage = {**cluster.storage, "start_check_bytes": 1}  # as for a large database
+    follower.write_config()
+    stop_before_installation(cluster, follower)
+    path = follower.data_dir / "incoming" / "state" / "data.mdb"
+    data = bytearray(path.read_bytes())
+    # A page that is full of ciphertext is a part of a value, which no check of the structure reads.
+    of_values = [at for at in range(0, len(data), 4096) if data.count(0, at, at + 4096) < 100]
+    at = of_values[len(of_values) // 2]
+    if corruption == "pages":
+        data[at : at + (1 << 20)] = bytes(1 << 20)
+    else:
+        data[at + 100] ^= 1
+    path.write_bytes(data)
+    follower.start()
+    wait_for(lambda: 'msg="snapshot installed"' in follower.log(), "an installation", LONG_TIMEOUT_S)
+    assert 'msg="received snapshot rejected"' in follower.log()
+    check_equal(cluster, follower)
 
 
 def limit_rate(cluster, bytes_per_second):
