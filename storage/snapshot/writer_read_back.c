@@ -82,7 +82,7 @@ int sr_snapshot_writer_read_back(struct sr_snapshot_writer *writer, struct sr_er
         .arg = writer};
     int status = sr_indexes_rebuild(writer->store, &options, err);
 
-    /* After an error, the pass may not have ended. */
+    /* After an error, the pass may still be running. */
     sr_snapshot_reader_close(pass.reader);
     (void)sr_snapshot_writer_check_end(writer, NULL);
     SR_TRY(status);

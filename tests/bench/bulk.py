@@ -83,7 +83,9 @@ def export_records(cluster, count):
         expected = count
     else:
         result, _ = measure_command(cluster, count, "export", "person/", "--file", path)
-        expected = count + 2  # the header and the summary
+        with open(path) as file:  # an older build writes no header
+            has_header = json.loads(file.readline()).get("type") == "header"
+        expected = has_header + count + 1  # the last line is the summary
     lines = int(run("wc", "-l", path).split()[0])
     path.unlink()
     require(lines == expected, f"the export has {lines} lines instead of {expected}")

@@ -40,7 +40,13 @@ GROUPS = {
     "feed": {"subjects": True, "backups": "scheduled"},
     "tokens": {"subjects": True, "backups": "scheduled"},
     "patients": {"subjects": True, "backups": "scheduled"},
-    "people": {"subjects": True, "voters": (1,), "backups": "on request"},
+    # With the default retention, a new member would replay the Raft log of a small store instead of copying its state.
+    "people": {
+        "subjects": True,
+        "voters": (1,),
+        "backups": "on request",
+        "settings": {"raft.log_retention_bytes": 64 * MB},
+    },
     "bulk": {"subjects": True, "voters": (1,), "settings": {"memory_limit_bytes": NODE_MIB * MB}},
     "audit": {"subjects": True, "voters": (1,)},
     "fhir": {"subjects": True, "voters": (1,), "backups": "on request"},

@@ -36,7 +36,7 @@ void api_pending_close(struct sr_api *api);
  * reads. If reads kept their memory while they wait, they could fill the budget, and none would
  * finish. */
 void api_pending_restart(struct api_pending *pending);
-/* Takes @pending back from its read thread. False: its call has ended meanwhile, and it is freed.
+/* Takes @pending back from its read thread. False: its call was closed meanwhile, and it is freed.
  */
 bool api_pending_reclaim(struct sr_api *api, struct api_pending *pending);
 /* Frees the slot of a canceled call, if @sequence has one. Call it when the result arrives. The

@@ -29,7 +29,7 @@
 #define AVERAGE_DIVISOR 8
 
 /* The pause is as long as the step for each other entry since the previous step, up to this many. A
- * longer pause admits more entries, so clients that commit without a break reach the maximum. */
+ * longer pause admits more entries, so clients that keep the log busy reach the maximum. */
 #define PAUSE_FACTOR_MAX 9
 #define PAUSE_NS_MAX     (250 * MS)
 /* The node's other threads need a chance to take the proposer, whose mutex is not fair. */
