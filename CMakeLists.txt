@@ -41,7 +41,7 @@ foreach(package openssl libprotobuf-c libnghttp2)
     pkg_check_modules(${package} REQUIRED IMPORTED_TARGET ${package})
 endforeach()
 if(NOT STRONGROOM_CLIENT_ONLY)
-    foreach(package libuv lmdb libcurl expat libzstd zlib libargon2 libcrypt jansson libisal
+    foreach(package libuv lmdb libcurl expat libzstd liblz4 zlib libargon2 libcrypt jansson libisal
             libdw raft cjose)
         pkg_check_modules(${package} REQUIRED IMPORTED_TARGET ${package})
     endforeach()

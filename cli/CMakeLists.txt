@@ -12,12 +12,12 @@ add_executable(strongroom
     backup/restore_estimate.c backup/source.c backup/verify.c
     backup/check/check_target.c backup/check/guarantees.c backup/check/location.c backup/check/shared.c
     cluster/busiest.c cluster/drain.c cluster/init.c cluster/init_files.c cluster/member.c
-    cluster/machine.c cluster/member_files.c cluster/promote.c cluster/promote_dry_run.c
+    cluster/kubernetes.c cluster/machine.c cluster/member_files.c cluster/promote.c cluster/promote_dry_run.c
     cluster/promote_losses.c cluster/survey.c cluster/switchover.c cluster/takeover_finish.c cluster/takeover_status.c
-    cluster/reload.c cluster/seal.c cluster/status.c cluster/wait.c
+    cluster/reload.c cluster/seal.c cluster/secrets.c cluster/status.c cluster/wait.c
     core/command.c
     encryption/cert.c encryption/certificate.c encryption/keygen.c encryption/revocation.c encryption/rotation.c
-    encryption/issued.c encryption/public_key.c encryption/renew.c
+    encryption/issued.c encryption/issuing.c encryption/public_key.c encryption/renew.c
     erasure/certificate.c erasure/erase.c erasure/erase_list.c erasure/erase_print.c erasure/erase_record.c erasure/verify.c erasure/hold.c erasure/retention.c
     history/changes.c history/history.c history/revert.c history/revert_plan.c history/revert_writer.c
     index/find.c index/index.c
@@ -36,7 +36,7 @@ add_executable(strongroom
     offline/restore/plan.c offline/restore/takeover.c
     policy/access_changes.c policy/default_policy.c policy/dictionary.c policy/pending.c policy/policy.c policy/purge_wait.c
     proxy/listener.c proxy/peer_user.c proxy/proxy.c proxy/server.c
-    rpc/broadcast.c rpc/join_file.c rpc/members.c rpc/node_settings.c rpc/remote.c rpc/report_source.c
+    rpc/broadcast.c rpc/hints.c rpc/join_file.c rpc/members.c rpc/node_settings.c rpc/remote.c rpc/report_source.c
     util/consent.c util/input.c util/newfile.c util/outfile.c util/output.c util/progress.c util/settings.c util/text.c
     watch/watch.c)
 target_link_libraries(strongroom PRIVATE

@@ -18,6 +18,10 @@ extern const struct command root_command;
 const struct command *command_at(size_t index, const char **ret_section);
 /* Returns the last word of the name of @command if it is directly in @group, or else NULL. */
 const char *command_name_in(const struct command *group, const struct command *command);
+/* Returns the command or group whose current name is @name, which must exist. */
+const struct command *command_named(const char *name);
+/* Returns the command or group that @word names in @group, possibly by a former name, or NULL. */
+const struct command *command_find(const struct command *group, const char *word);
 /* Returns the option at @index, or NULL after the last. Options that another hides are skipped. */
 const struct command_option *command_option_at(const struct command *command, size_t index);
 /* Returns the option @name of @command, or for a group, of any command in it; or NULL. */

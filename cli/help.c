@@ -23,6 +23,12 @@ static const char exit_codes[] =
     "8\tthe cluster is not healthy\n"
     "9\tthe change waits for a second person (erase, or --detailed-exit-code)";
 
+/* What most people need, in the order in which they first need it. The top-level help starts with
+ * these, because its complete list has groups such as `takeover`, which a newcomer cannot guess. */
+static const char *const common_commands[] = {
+    "dev",     "cluster init", "profile set",  "status",       "put",           "get",
+    "history", "erase",        "pending list", "audit search", "backup status", "takeover restore"};
+
 static void write_usage(FILE *out, const struct command *command, help_writer *write)
 {
     char required[160] = "";
@@ -56,6 +62,14 @@ static void write_lines(FILE *out, const char *text, help_writer *write)
     }
 }
 
+static void write_common_commands(FILE *out, help_writer *write)
+{
+    write(out, HELP_HEADING, NULL, "Common commands");
+    for (size_t i = 0; i < sizeof(common_commands) / sizeof(common_commands[0]); i++) {
+        write(out, HELP_ENTRY, common_commands[i], command_named(common_commands[i])->summary);
+    }
+}
+
 static void write_commands(FILE *out, const struct command *group, help_writer *write)
 {
     const struct command *command = NULL;
@@ -83,6 +97,9 @@ void help_write(FILE *out, const struct command *command, help_writer *write)
         write(out, HELP_PARAGRAPH, NULL, sentence);
     }
     write_lines(out, command->description, write);
+    if (command == &root_command) {
+        write_common_commands(out, write);
+    }
     write_commands(out, command, write);
     if (command == &root_command) {
         write(out, HELP_HEADING, NULL, "Exit status");

@@ -31,18 +31,15 @@ static int add_option(struct command_context *ctx, char *word, char *next)
 
 static void add_word(struct command_context *ctx, char *word)
 {
-    const struct command *command = NULL;
     /* `erase` has both an argument and commands. A script relies on "--" to mean the argument. */
     bool is_argument = ctx->arg_count > 0 || (ctx->has_separator && ctx->definition->run != NULL);
-    for (size_t i = 0; !is_argument && (command = command_at(i, NULL)) != NULL; i++) {
-        const char *name = command_name_in(ctx->definition, command);
-        if (name != NULL && strcmp(name, word) == 0) {
-            ctx->definition = command;
-            snprintf(ctx->command, sizeof(ctx->command), "strongroom %s", command->name);
-            return;
-        }
+    const struct command *command = is_argument ? NULL : command_find(ctx->definition, word);
+    if (command == NULL) {
+        ctx->args[ctx->arg_count++] = word;
+        return;
     }
-    ctx->args[ctx->arg_count++] = word;
+    ctx->definition = command;
+    snprintf(ctx->command, sizeof(ctx->command), "strongroom %s", command->name);
 }
 
 void parse_words(struct command_context *ctx, char **words, int count)

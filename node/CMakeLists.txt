@@ -41,3 +41,4 @@ include(GNUInstallDirs)
 install(TARGETS strongroomd RUNTIME DESTINATION sbin)
 install(DIRECTORY ${CMAKE_SOURCE_DIR}/deploy/master-key DESTINATION ${CMAKE_INSTALL_DATADIR}/strongroom
     USE_SOURCE_PERMISSIONS)
+install(DIRECTORY ${CMAKE_SOURCE_DIR}/deploy/ansible DESTINATION ${CMAKE_INSTALL_DATADIR}/strongroom)

@@ -157,9 +157,10 @@ static int exit_code(const char *what, const struct sr_err *err)
         code = EXIT_CONFIG; /* a restart would succeed as soon as the other cluster is down */
     } else if (err->status == SR_SUPERSEDED) {
         code = EXIT_REMOVED;
-        hint = "see docs/operations/takeovers.md to review its last writes, to add it to the new "
-               "cluster with strongroom node rebuild, or to undo a mistake with strongroom cluster "
-               "recover";
+        hint =
+            "see docs/operations/takeovers.md to review its last writes, to add it to the new "
+            "cluster with strongroom node rebuild, or to undo a mistake with strongroom takeover "
+            "recover";
     } else if (err->status == SR_CORRUPT) {
         code = EXIT_CORRUPT;
         hint = "this node's data is corrupt: rebuild it from its peers with strongroom node "
@@ -297,6 +298,11 @@ static int repair(const struct ending *ending, struct sr_err *err)
 /* Warns about settings that are allowed, but should be temporary. */
 static void log_config_warnings(const struct sr_config *config)
 {
+    if (config->initial_policy_error != NULL) {
+        sr_log(SR_LOG_WARN, "node", "cluster.initial_policy cannot start a new cluster",
+               "reason=\"%s\" hint=\"this does not affect a cluster that has its policy\"",
+               config->initial_policy_error);
+    }
     for (unsigned i = 0; i < config->peer.address_overrides_count; i++) {
         sr_log(SR_LOG_WARN, "node", "member address is overridden",
                "member=%s address=%s hint=\"change it with strongroom member update, then "

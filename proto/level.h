@@ -54,6 +54,8 @@
 /* The store ID and the term in the position of a change feed, with which it survives a restore,
  * and the last term of a gap. */
 #define SR_LEVEL_CONTINUED_FEEDS 2
+/* AlarmInfo.has_space_for_reads. */
+#define SR_LEVEL_SPACE_FOR_READS 2
 
 /* Ends the error for a data directory or backup in a format from before the first release. */
 #define SR_OLD_FORMAT_HINT                                                                         \

@@ -126,6 +126,8 @@
 /* Client connections per node, at about 100 KiB each when idle. One host may use three quarters of
  * them, so that it cannot lock out all others. */
 #define SR_CONNECTIONS_MAX 10000
+/* The networks in client.trusted_proxies. Each new connection is compared with all of them. */
+#define SR_TRUSTED_PROXIES_MAX 64
 /* Additional connections that have not yet presented a certificate. At this limit, silent and old
  * ones are closed (node/net/handshakes.h). */
 #define SR_PENDING_HANDSHAKES_MAX 256

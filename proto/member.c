@@ -176,12 +176,18 @@ const char *sr_alarm_name(int alarm)
     return value == NULL ? "UNKNOWN" : value->name;
 }
 
-bool sr_cluster_has_alarm(const Strongroom__Membership *membership, uint64_t member, uint32_t type)
+const Strongroom__AlarmInfo *sr_cluster_alarm(const Strongroom__Membership *membership,
+                                              uint64_t member, uint32_t type)
 {
     for (size_t i = 0; i < membership->n_alarms; i++) {
         if (membership->alarms[i]->member_id == member && membership->alarms[i]->alarm == type) {
-            return true;
+            return membership->alarms[i];
         }
     }
-    return false;
+    return NULL;
+}
+
+bool sr_cluster_has_alarm(const Strongroom__Membership *membership, uint64_t member, uint32_t type)
+{
+    return sr_cluster_alarm(membership, member, type) != NULL;
 }

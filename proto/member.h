@@ -42,6 +42,9 @@ const char *sr_alarm_name(int alarm);
 
 /* Whether the member has an alarm of that etcdserverpb.AlarmType. */
 bool sr_cluster_has_alarm(const Strongroom__Membership *membership, uint64_t member, uint32_t type);
+/* Returns that alarm, which belongs to @membership, or NULL. */
+const Strongroom__AlarmInfo *sr_cluster_alarm(const Strongroom__Membership *membership,
+                                              uint64_t member, uint32_t type);
 
 /* Returns the member with the non-empty @name, which belongs to @membership, or NULL. */
 const Strongroom__MemberInfo *sr_cluster_member_named(const Strongroom__Membership *membership,

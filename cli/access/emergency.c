@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Implements `strongroom emergency`, which opens, closes, and lists emergency accesses
+ * Implements `strongroom access emergency`, which opens, closes, and lists emergency accesses
  * (docs/operations/users.md). They have no control rows, so no command waits for a witness.
  */
 #include <string.h>
@@ -98,22 +98,25 @@ static int list_accesses(struct command_context *ctx)
 }
 
 const struct command emergency_commands[] = {
-    GROUP("emergency", "read one subject without a grant",
+    GROUP("access emergency", "read one subject without a grant",
           "An administrator cannot read protected records. In an emergency, one administrator can "
           "open one subject for a few hours. That fires an alert, and appears in the compliance "
           "report and in that person's export."),
-    COMMAND("emergency open", "SUBJECT", open_access, "let your certificate read one subject",
+    COMMAND("access emergency open", "SUBJECT", open_access,
+            "let your certificate read one subject",
             "The access is read-only. auth.emergency_access in the policy limits its duration, and "
             "how many you can open in 24 hours.\n"
-            "    strongroom emergency open person/4711/ --reason 'ward system down, incident 88'",
+            "    strongroom access emergency open person/4711/ --reason 'ward system down, "
+            "incident 88'",
             OPTIONS(OPTION("--reason TEXT", "recorded in the audit log", .is_required = true),
                     OPTION("--for DURATION", "how long it stays open (default: the policy's limit)",
                            .is_duration = true, .min = 1, .max = COMMAND_SECONDS_MAX)),
             REMOTE_OPTIONS),
-    COMMAND("emergency close", "SUBJECT", close_access, "close an emergency access early",
+    COMMAND("access emergency close", "SUBJECT", close_access, "close an emergency access early",
             "Any administrator can close the access of any other.",
             OPTIONS(OPTION("--reason TEXT", "recorded in the audit log")), REMOTE_OPTIONS),
-    COMMAND("emergency list", "", list_accesses, "list the emergency accesses of the last 24 hours",
+    COMMAND("access emergency list", "", list_accesses,
+            "list the emergency accesses of the last 24 hours",
             "`strongroom audit search --operation policy.open_emergency` finds earlier ones.",
             REMOTE_OPTIONS),
     {0}};

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Implements `strongroom identity`, which revokes and reinstates names, and lists the revoked ones
- * (docs/operations/revoke.md).
+ * Implements `strongroom access identity`, which revokes and reinstates names, and lists the
+ * revoked ones (docs/operations/revoke.md).
  */
 #include <inttypes.h>
 #include <string.h>
@@ -125,18 +125,21 @@ static const struct command_option reason_options[] = {
     OPTION("--reason TEXT", "recorded in the audit log"), {0}};
 
 const struct command identity_commands[] = {
-    GROUP("identity", "revoke a person or an application by name",
+    GROUP("access identity", "revoke a person or an application by name",
           "These commands need no CA. They affect only clients, and never the links between "
           "members."),
     COMMAND(
-        "identity revoke", "NAME", revoke_identity, "reject all certificates and logins of a name",
+        "access identity revoke", "NAME", revoke_identity,
+        "reject all certificates and logins of a name",
         "Takes effect at once, closes the connections of NAME, and cancels its pending actions, "
         "except erasures. A revoked administrator can still revoke the one who revoked it.\n"
-        "    strongroom identity revoke ann --reason 'laptop lost'",
+        "    strongroom access identity revoke ann --reason 'laptop lost'",
         reason_options, REMOTE_OPTIONS),
-    COMMAND("identity reinstate", "NAME", reinstate_identity, "request the end of a revocation",
+    COMMAND("access identity reinstate", "NAME", reinstate_identity,
+            "request the end of a revocation",
             "This is a pending action. The old certificates and the password of NAME then work "
             "again, so first bind it to a new key in cluster.public_keys.",
             reason_options, REMOTE_OPTIONS),
-    COMMAND("identity list", "", list_revoked, "list the revoked identities", "", REMOTE_OPTIONS),
+    COMMAND("access identity list", "", list_revoked, "list the revoked identities", "",
+            REMOTE_OPTIONS),
     {0}};

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Decides which changes `strongroom access merge` carries over from a superseded cluster ("other")
- * to the running one ("own"), and builds the calls for them (decision 0205).
+ * Decides which changes `strongroom takeover merge` carries over from a superseded cluster
+ * ("other") to the running one ("own"), and builds the calls for them (decision 0205).
  *
  * Both are given as control rows. A row is one fact about access, such as a user, a grant, a legal
  * hold, or an erasure. Its ID is a byte for its kind and a hash of its name, and its stamp orders

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Translates the newer control rows of superseded clusters into calls, for `strongroom access
+ * Translates the newer control rows of superseded clusters into calls, for `strongroom takeover
  * merge` (decision 0205). A control row is one fact about access, such as a user, a legal hold, or
  * the erasure of a subject (a person). A restore or a failover that could not read every backup may
  * have missed some. "Own" refers to the running cluster. A merged list is sorted, and has only the

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Collects the keys by which `strongroom access merge` recognizes the backups of a superseded
+ * Collects the keys by which `strongroom takeover merge` recognizes the backups of a superseded
  * cluster as genuine. Any writer of a backup target can store backups that the recovery keys
  * decrypt, so only their signer shows that. The caller tries each key, and also accepts its
  * successors by key rotation.

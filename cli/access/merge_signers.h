@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
  * Lists the keys that are known to have signed the backups of a cluster that the running one has
- * superseded (decision 0205). `strongroom access merge` carries over legal holds and other changes
- * of access from such backups.
+ * superseded (decision 0205). `strongroom takeover merge` carries over legal holds and other
+ * changes of access from such backups.
  *
  * A store is a first cluster and all that have replaced it. A restore or a recovery announces its
  * generation at the backup targets, with its first signing key, and the operator signs both with a

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
  * Translates another cluster's erasures, requests for them, and retain-until dates into calls, for
- * `strongroom access merge`.
+ * `strongroom takeover merge`.
  *
  * That cluster may be an attacker's, so each of its erasures becomes only a request here. The rows
  * of erasures and dates do not name their subjects. Their IDs are therefore collected first, and

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Names the facts in control rows, for the lists that `access merge` and `cluster recover` print
+ * Names the facts in control rows, for the lists that `takeover merge` and `takeover recover` print
  * before they get consent. These functions cannot fail, and append no terminating 0.
  */
 #ifndef SR_CLI_ACCESS_ROW_TEXT_H

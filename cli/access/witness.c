@@ -216,7 +216,8 @@ static int run_access_wait(struct command_context *ctx)
 }
 
 const struct command access_commands[] = {
-    GROUP("access", "make sure that changes of access survive a takeover",
+    GROUP("access", "review and revoke access, and open it in an emergency",
+          "To grant access, use `strongroom user` and `strongroom role`.\n"
           "Users, roles, the policy, legal holds, erasures, and revoked certificates do not roll "
           "back in a restore, a recovery, or a promotion."),
     COMMAND("access wait", "", run_access_wait, "wait until all changes of access are witnessed",

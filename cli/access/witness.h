@@ -33,7 +33,7 @@ uint64_t witness_timeout_ms(const struct sr_remote *remote);
 /* Waits for that time, and prints any error. Returns the exit code. If the cluster denies the
  * query, it only warns, because the change may have revoked the caller's own access. */
 int witness_await(struct sr_remote *remote);
-/* The same for only the target @name. `access merge` uses it before it reads the cluster's own
+/* The same for only the target @name. `takeover merge` uses it before it reads the cluster's own
  * backups there. Those could be stale without the wait, so a denied query is an error. */
 int witness_await_target(struct sr_remote *remote, const char *name);
 /* For a command that has changed nothing, and so must neither wait nor fail for the changes of

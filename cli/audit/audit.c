@@ -631,7 +631,7 @@ const struct command audit_commands[] = {
           "audit. Given a FILE "
           "from `audit export`, search and verify need no node. If the log is not intact, they "
           "report where, and exit with 1."),
-    COMMAND("audit search", "[FILE]", run_audit, "print matching entries",
+    COMMAND("audit search", "[FILE]", run_audit, "print matching audit entries",
             "Prints the matching entries of the cluster or of an export, oldest first. Exits with "
             "5 if the log does not cover the search, as for a key whose reads are not audited.\n"
             "    strongroom audit search --prefix person/4711/ --reads --since 7d",

@@ -119,7 +119,8 @@ static void note_takeover(void *arg, const struct sr_audit_entry *entry)
     if (search->entry != 0 || !sr_audit_event_is_takeover(&takeover)) {
         return;
     }
-    /* The restore of a promoted cluster names the cluster before the promotion as its source. */
+    /* If release 0.9.0 has restored a promoted cluster, the entry can name the cluster before the
+     * promotion as its source. */
     if (takeover.from_cluster_id == search->cluster_id ||
         search->current_id == search->cluster_id) {
         search->entry = entry->number;

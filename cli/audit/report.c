@@ -126,11 +126,15 @@ static int run_verify_report(struct command_context *ctx)
     SR_AUTO(sr_buf_close) struct sr_buf bytes = {0};
     SR_AUTO(report_origin_close) struct report_origin origin = {0};
     if (sr_file_read(ctx->args[0], REPORT_BYTES_MAX, &bytes, &ctx->err) != SR_OK ||
-        report_verify(sr_buf_bytes(&bytes), option_text(ctx, "--cacert", ""), &origin, &ctx->err) !=
-            SR_OK) {
-        return output_failure(ctx->command, EXIT_FAILED,
-                              "use the file exactly as it was written, and the CA of its author",
-                              "%s", ctx->err.text);
+        report_verify(sr_buf_bytes(&bytes), option_text(ctx, "--cacert", ""),
+                      option_text(ctx, "--crl", NULL), &origin, &ctx->err) != SR_OK) {
+        return output_failure(
+            ctx->command, EXIT_FAILED,
+            ctx->err.status == SR_REJECTED
+                ? "use a current list of the author's CA; if the certificate is revoked, request a "
+                  "new report"
+                : "use the file exactly as it was written, and the CA of its author",
+            "%s", ctx->err.text);
     }
     bool has_checkpoint = origin.checkpoint.message != NULL;
     if (fingerprint != NULL &&
@@ -173,11 +177,12 @@ const struct command report_commands[] = {
         "audit verify-report", "FILE", run_verify_report,
         "verify the signature of a compliance report",
         "Verifies that FILE, in any format of `strongroom audit report`, is unchanged, and prints "
-        "its author and the cluster's audit checkpoint in it. It needs no cluster, and does not "
-        "check whether the author's certificate was revoked.\n"
+        "its author and the cluster's audit checkpoint in it. It needs no cluster.\n"
         "    strongroom audit verify-report report.html --cacert ca.crt",
         OPTIONS(
             OPTION("--cacert FILE", "CA of the author's certificate", .is_required = true),
+            OPTION("--crl FILE",
+                   "the CA's revocation list; fail if it has the author's certificate"),
             OPTION("--signed-by FINGERPRINT",
                    "require a checkpoint from the cluster that signs its backups with this key"))),
     {0}};

@@ -12,6 +12,7 @@
 #include <openssl/pem.h>
 #include <openssl/x509v3.h>
 #include <string.h>
+#include <time.h>
 
 #include "base/base64.h"
 #include "base/cleanup.h"
@@ -170,8 +171,76 @@ static int verify_signature(struct sr_bytes signed_bytes, struct sr_bytes der, X
     return SR_OK;
 }
 
-int report_verify(struct sr_bytes report, const char *ca_path, struct report_origin *ret,
-                  struct sr_err *err)
+static int load_ca(X509_STORE *store, const char *ca_path, struct sr_err *err)
+{
+    if (store == NULL || X509_STORE_load_file(store, ca_path) != 1) {
+        return fail_openssl(err, SR_KEY, "failed to load the CA");
+    }
+    (void)X509_STORE_set_purpose(store, X509_PURPOSE_SSL_CLIENT);
+    /* The CA may be an intermediate. */
+    (void)X509_STORE_set_flags(store, X509_V_FLAG_PARTIAL_CHAIN);
+    return SR_OK;
+}
+
+/* Such a list cannot show a revocation that has preceded the report. */
+static bool has_list_expired_before(X509_STORE *store, time_t time)
+{
+    STACK_OF(X509_OBJECT) *objects = X509_STORE_get0_objects(store);
+    for (int i = 0; i < sk_X509_OBJECT_num(objects); i++) {
+        const X509_CRL *list = X509_OBJECT_get0_X509_CRL(sk_X509_OBJECT_value(objects, i));
+        const ASN1_TIME *expiry = list != NULL ? X509_CRL_get0_nextUpdate(list) : NULL;
+        if (expiry != NULL && X509_cmp_time(expiry, &time) < 0) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* The author's issuer must have a list. Those above it are checked if they are in the files. This
+ * cannot admit an untrusted chain, because the first verification has passed. */
+static int allow_unchecked_issuers(int is_valid, X509_STORE_CTX *context)
+{
+    return is_valid || (X509_STORE_CTX_get_error_depth(context) > 0 &&
+                        X509_STORE_CTX_get_error(context) != X509_V_ERR_CERT_REVOKED);
+}
+
+/* Verifies the signature again, with revocation lists and without any time. A list that matters is
+ * later than the checkpoint, and may have expired too. The date of a revocation does not count,
+ * because a thief of the key can reuse the checkpoint of an earlier report. */
+static int check_revocation(struct sr_bytes signed_bytes, struct sr_bytes der, const char *ca_path,
+                            const char *crl_path, struct report_origin *origin, struct sr_err *err)
+{
+    SR_AUTO_PTR(X509_STORE_free) X509_STORE *store = X509_STORE_new();
+    SR_TRY(load_ca(store, ca_path, err));
+    X509_LOOKUP *lookup = X509_STORE_add_lookup(store, X509_LOOKUP_file());
+    /* A company's CA usually publishes its list in DER. */
+    if (lookup == NULL || (X509_load_crl_file(lookup, crl_path, X509_FILETYPE_PEM) <= 0 &&
+                           X509_load_crl_file(lookup, crl_path, X509_FILETYPE_ASN1) <= 0)) {
+        ERR_clear_error();
+        return sr_err_set(err, SR_REJECTED, "%s has no revocation list in PEM or DER", crl_path);
+    }
+    ERR_clear_error();
+    time_t signed_at = origin->checkpoint.message != NULL
+                           ? (time_t)(origin->checkpoint.message->time_ms / 1000)
+                           : time(NULL);
+    if (has_list_expired_before(store, signed_at)) {
+        return sr_err_set(err, SR_REJECTED, "a list in %s had expired before the report was made",
+                          crl_path);
+    }
+    /* Without PARTIAL_CHAIN, the chain continues to the root if the file of the CA has that. */
+    X509_VERIFY_PARAM_clear_flags(X509_STORE_get0_param(store), X509_V_FLAG_PARTIAL_CHAIN);
+    (void)X509_STORE_set_flags(store, X509_V_FLAG_CRL_CHECK | X509_V_FLAG_CRL_CHECK_ALL |
+                                          X509_V_FLAG_NO_CHECK_TIME);
+    X509_STORE_set_verify_cb(store, allow_unchecked_issuers);
+    if (verify_signature(signed_bytes, der, store, origin, err) != SR_OK) {
+        err->status = SR_REJECTED;
+        return SR_REJECTED;
+    }
+    return SR_OK;
+}
+
+int report_verify(struct sr_bytes report, const char *ca_path, const char *crl_path,
+                  struct report_origin *ret, struct sr_err *err)
 {
     const struct trailer *trailer = trailer_of(report);
     SR_AUTO(sr_buf_close) struct sr_buf signature = {0};
@@ -185,19 +254,17 @@ int report_verify(struct sr_bytes report, const char *ca_path, struct report_ori
         return sr_err_set(err, SR_CORRUPT, "the report does not end with a signature");
     }
     SR_AUTO_PTR(X509_STORE_free) X509_STORE *store = X509_STORE_new();
-    if (store == NULL || X509_STORE_load_file(store, ca_path) != 1) {
-        return fail_openssl(err, SR_KEY, "failed to load the CA");
-    }
-    (void)X509_STORE_set_purpose(store, X509_PURPOSE_SSL_CLIENT);
-    (void)X509_STORE_set_flags(store,
-                               X509_V_FLAG_PARTIAL_CHAIN); /* the CA may be an intermediate */
+    SR_TRY(load_ca(store, ca_path, err));
     if (checkpoint.size > 0) {
         SR_TRY(sr_audit_checkpoint_open(sr_buf_bytes(&checkpoint), &ret->checkpoint, err));
         /* A report is kept for longer than its author's certificate is valid. */
         X509_VERIFY_PARAM_set_time(X509_STORE_get0_param(store),
                                    (time_t)(ret->checkpoint.message->time_ms / 1000));
     }
-    return verify_signature(signed_bytes, sr_buf_bytes(&signature), store, ret, err);
+    SR_TRY(verify_signature(signed_bytes, sr_buf_bytes(&signature), store, ret, err));
+    return crl_path == NULL ? SR_OK
+                            : check_revocation(signed_bytes, sr_buf_bytes(&signature), ca_path,
+                                               crl_path, ret, err);
 }
 
 void report_origin_close(struct report_origin *origin)

@@ -36,10 +36,13 @@ struct report_origin {
     struct sr_audit_checkpoint checkpoint; /* its message is NULL if the report has none */
 };
 
-/* Verifies that a client certificate of a CA in the file @ca_path has signed all of @report. The
- * caller must check the signer of the checkpoint. SR_CORRUPT. SR_KEY: the CA cannot be loaded. */
-int report_verify(struct sr_bytes report, const char *ca_path, struct report_origin *ret,
-                  struct sr_err *err);
+/* Verifies that a client certificate of a CA in the file @ca_path has signed all of @report. Unless
+ * @crl_path is NULL, that file must have a revocation list of the certificate's issuer, without the
+ * certificate. The caller must check the signer of the checkpoint. SR_CORRUPT. SR_KEY: the CA
+ * cannot be loaded. SR_REJECTED: the certificate or a CA above it is revoked, or the list is absent
+ * or outdated. */
+int report_verify(struct sr_bytes report, const char *ca_path, const char *crl_path,
+                  struct report_origin *ret, struct sr_err *err);
 void report_origin_close(struct report_origin *origin);
 
 #endif

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Implements `strongroom auth`, and the helpers that `user` and `role` share.
+ * Implements `strongroom access auth`, `access describe`, and the helpers that `user` and `role`
+ * share.
  */
 #include "cli/auth/auth.h"
 
@@ -26,7 +27,7 @@ void auth_warn_of_waiting_removal(void)
 {
     (void)fflush(stdout); /* the result precedes the warning */
     output_warning("no one has lost access yet; to lock a user out now, run "
-                   "`strongroom identity revoke NAME`");
+                   "`strongroom access identity revoke NAME`");
 }
 
 enum auth_outcome auth_call(struct command_context *ctx, enum sr_method_id method,
@@ -126,18 +127,18 @@ static int describe_access(struct command_context *ctx)
 }
 
 const struct command auth_commands[] = {
-    GROUP("auth", "enable or disable authentication",
-          "While authentication is disabled, every certificate from the CA may read and write "
-          "everything. While it is enabled, a user may do what its roles permit."),
-    COMMAND("auth enable", "", enable_auth, "enable authentication",
-            "Enables authentication. The user root must exist and have the role root.",
-            REMOTE_OPTIONS),
-    COMMAND("auth describe", "", describe_access, "list who may do what",
+    COMMAND("access describe", "", describe_access, "list who may do what",
             "Lists the readers and writers of each protected prefix, the permissions of each user, "
             "and the privileged identities with the methods that they may call. For "
             "administrators, and for users with the role audit.",
             REMOTE_OPTIONS),
-    COMMAND("auth disable", "", disable_auth, "disable authentication", "", REMOTE_OPTIONS),
-    COMMAND("auth status", "", show_status, "print whether authentication is enabled", "",
+    GROUP("access auth", "enable or disable authentication",
+          "While authentication is disabled, every certificate from the CA may read and write "
+          "everything. While it is enabled, a user may do what its roles permit."),
+    COMMAND("access auth enable", "", enable_auth, "enable authentication",
+            "Enables authentication. The user root must exist and have the role root.",
+            REMOTE_OPTIONS),
+    COMMAND("access auth disable", "", disable_auth, "disable authentication", "", REMOTE_OPTIONS),
+    COMMAND("access auth status", "", show_status, "print whether authentication is enabled", "",
             REMOTE_OPTIONS),
     {0}};

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Calls etcd's Auth service, for `strongroom user`, `role` and `auth`.
+ * Calls etcd's Auth service, for `strongroom user`, `role`, and `access auth`.
  */
 #ifndef SR_CLI_AUTH_AUTH_H
 #define SR_CLI_AUTH_AUTH_H

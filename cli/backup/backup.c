@@ -248,7 +248,8 @@ static int remove_target(struct command_context *ctx)
 }
 
 const struct command backup_commands[] = {
-    GROUP("backup", "create, list, verify, test, and restore backups", ""),
+    GROUP("backup", "create, list, verify, and test backups",
+          "To restore one, use `strongroom takeover restore`."),
     COMMAND(
         "backup create", "", create_backup, "create a full backup now",
         "Makes the first node that has backup targets upload a full backup to each of them, "
@@ -260,14 +261,14 @@ const struct command backup_commands[] = {
             "list the full backups and their restore test results", "", REMOTE_OPTIONS),
     COMMAND("backup status", "", show_status,
             "print the last backup, lag, and errors of each target", "", REMOTE_OPTIONS),
-    COMMAND("backup discard", "CLUSTER", discard_remainder,
+    COMMAND("takeover discard", "CLUSTER", discard_remainder,
             "give up the remainder of a superseded cluster",
             "Gives up the records and the changes of access that only the backups of CLUSTER have, "
             "as `strongroom backup status` lists them now. After erasure.grace_period, or when a "
             "second administrator confirms, its subject keys are deleted, so that erasures can "
             "complete. Subjects that this cluster lacks then become unreadable. Its backups expire "
             "like this cluster's own.\n"
-            "First run `strongroom access merge`, and copy the records that you need from a "
+            "First run `strongroom takeover merge`, and copy the records that you need from a "
             "rehearsal. If there are legal holds, or the remainder is unread, the command needs "
             "your consent. A new hold cancels the pending action.",
             OPTIONS(ACCEPT_OPTION), REMOTE_OPTIONS),

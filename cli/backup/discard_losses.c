@@ -189,7 +189,7 @@ static void list_unread(struct command_context *ctx, uint64_t cluster_id, struct
                      sr_backup_remainder(catalog, catalog->superseded[i]) == SR_REMAINDER_UNREAD;
     }
     if (is_unread) {
-        losses_add(losses, "to keep them, first run `strongroom access merge`",
+        losses_add(losses, "to keep them, first run `strongroom takeover merge`",
                    "the backups of cluster %016" PRIx64
                    " are unread: their legal holds and other changes of access are lost",
                    cluster_id);
@@ -225,7 +225,7 @@ int discard_list_losses(struct command_context *ctx, uint64_t cluster_id, struct
         (void)snprintf(digest, sizeof(digest), "%016" PRIx64, *ret_hold_digest);
         losses_add_unprinted(losses, digest); /* so the consent is to exactly these holds */
         output_warning("first copy the records of these subjects from a rehearsal: `strongroom "
-                       "backup restore --rehearsal --cluster %016" PRIx64 "`",
+                       "takeover restore --rehearsal --cluster %016" PRIx64 "`",
                        cluster_id);
     }
     list_unread(ctx, cluster_id, losses);

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Lists the legal holds whose evidence `backup discard` could destroy (decision 0205).
+ * Lists the legal holds whose evidence `takeover discard` could destroy (decision 0205).
  *
  * A takeover keeps every hold, even that of a subject whose records only a remainder has. A discard
  * then deletes the only key of those records. The cluster cannot read the remainder, so every hold

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Implements `strongroom cluster rehearsal-report`, which prints the recovery time and the recovery
- * point that a rehearsal has stored in its state.
+ * Implements `strongroom takeover rehearsal-report`, which prints the recovery time and the
+ * recovery point that a rehearsal has stored in its state.
  */
 #include <inttypes.h>
 #include <stdio.h>
@@ -106,7 +106,7 @@ static int report_rehearsal(struct command_context *ctx)
 
 const struct command rehearsal_commands[] = {
     COMMAND(
-        "cluster rehearsal-report", "", report_rehearsal,
+        "takeover rehearsal-report", "", report_rehearsal,
         "print the measured RTO and RPO of a rehearsal",
         "Waits until a cluster that was restored or promoted with --rehearsal serves. The RTO is "
         "the time from the disaster until it could commit a write. The RPO is the time from the "

@@ -125,7 +125,7 @@ void restore_progress_phase(void *arg, enum sr_staging_phase phase, double fract
     progress_show("%s", text);
     if (!progress->terminal && (begins || now_ns - progress->printed_ns >= LINE_INTERVAL_NS)) {
         progress->printed_ns = now_ns;
-        fprintf(stderr, "strongroom backup restore: %s\n", text);
+        fprintf(stderr, "strongroom takeover restore: %s\n", text);
     }
 }
 

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Prints the plan and the progress of `backup restore` and `backup verify`.
+ * Prints the plan and the progress of `takeover restore` and `backup verify`.
  */
 #ifndef SR_CLI_BACKUP_RESTORE_PRINT_H
 #define SR_CLI_BACKUP_RESTORE_PRINT_H

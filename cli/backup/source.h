@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Opens the backup target that `backup restore`, `backup test`, and `backup verify` read. It is
+ * Opens the backup target that `takeover restore`, `backup test`, and `backup verify` read. It is
  * either a target of a node's configuration, or one that the options describe.
  */
 #ifndef SR_CLI_BACKUP_SOURCE_H

@@ -24,6 +24,7 @@ struct arguments {
     struct source source;
     int64_t min_revision;
     bool lacks_segments;
+    bool has_other_signer; /* --signed-by has signed none of the cluster's full backups */
 
     /* Progress. */
     size_t archives;
@@ -107,6 +108,9 @@ static int verify_backups(struct arguments *arguments, struct sr_err *err)
     progress_clear();
     print_result(arguments, &verified);
     arguments->lacks_segments = verified.audit_missing > 0;
+    arguments->has_other_signer = arguments->source.signed_by != NULL &&
+                                  verified.plan->fingerprint[0] == '\0' &&
+                                  verified.plan->foreign > 0;
     if (status == SR_INVALID && verified.plan->cluster_count > 1) {
         sr_err_prefix(err, "--cluster ID is required");
     } else if (status == SR_OK && verified.faults > 0) {
@@ -115,6 +119,21 @@ static int verify_backups(struct arguments *arguments, struct sr_err *err)
     }
     sr_plan_free(verified.plan);
     return status;
+}
+
+/* Returns the remedy for a failure with @status, or NULL. */
+static const char *hint_for(const struct arguments *arguments, int status)
+{
+    /* The backups may be intact, and a new one would not replace those of an earlier cluster. */
+    if (arguments->has_other_signer) {
+        return "pass the last fingerprint that you recorded for this cluster as --signed-by: one "
+               "from after a takeover does not cover it. If you did, find out who wrote these "
+               "backups";
+    }
+    if (arguments->lacks_segments) {
+        return "copy audit/ from another target: see docs/operations/audit.md";
+    }
+    return status == SR_CORRUPT ? "create a new full backup with `strongroom backup create`" : NULL;
 }
 
 static int run_verify(struct command_context *ctx)
@@ -128,12 +147,7 @@ static int run_verify(struct command_context *ctx)
     int code = EXIT_DONE;
     if (status != SR_OK || verify_backups(&arguments, &ctx->err) != SR_OK) {
         code = output_failure(ctx->command, status == SR_INVALID ? EXIT_USAGE : EXIT_FAILED,
-                              arguments.lacks_segments
-                                  ? "copy audit/ from another target: see docs/operations/audit.md"
-                              : ctx->err.status == SR_CORRUPT
-                                  ? "create a new full backup with `strongroom backup create`"
-                                  : NULL,
-                              "%s", ctx->err.text);
+                              hint_for(&arguments, ctx->err.status), "%s", ctx->err.text);
     }
     source_close(&arguments.source);
     return code;

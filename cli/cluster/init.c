@@ -12,6 +12,7 @@
 #include "base/duration.h"
 #include "base/file.h"
 #include "cli/cluster/init_files.h"
+#include "cli/cluster/kubernetes.h"
 #include "cli/core/command.h"
 #include "cli/encryption/keygen.h"
 #include "cli/util/output.h"
@@ -23,7 +24,8 @@
 static const char *add_node(struct plan *plan, const char *text, bool is_standby)
 {
     struct machine node = {.is_standby = is_standby};
-    const char *error = machine_parse(text, &node);
+    const char *error = plan->namespace != NULL ? kubernetes_parse_member(plan, text, &node)
+                                                : machine_parse(text, &node);
     if (error != NULL) {
         return error;
     }
@@ -60,9 +62,9 @@ static void warn_of_risks(const struct plan *plan)
     if (plan->backup == NULL) {
         fputs("warning: without --backup, nothing is backed up\n", stderr);
     }
-    if (plan->ca_key != NULL) {
+    if (plan->ca_certificate != NULL && plan->rules.count == 0) {
         fputs("warning: this CA can issue certificates that authenticate as a user or a node: use "
-              "one that issues only for this cluster\n",
+              "one that issues only for this cluster, or see docs/operations/company-ca.md\n",
               stderr);
     }
 }
@@ -99,7 +101,10 @@ static json_t *report_protections(const struct plan *plan)
             printf("# Off: %s (%s): %s.\n", rows[i].name, rows[i].option, rows[i].effect);
         }
     }
-    if (!output_is_json()) {
+    if (!output_is_json() && plan->namespace != NULL) {
+        puts(
+            "# Each master key is a Secret: encrypt Secrets at rest, and limit who can read them.");
+    } else if (!output_is_json()) {
         puts("# Each master key is a file on its node. If it shares a disk with the data, a thief\n"
              "# can read that disk: move the key to a key service (docs/operations/keys.md).");
     }
@@ -121,7 +126,10 @@ static void print_client_advice(const struct plan *plan)
     }
     for (size_t i = 0; i < plan->client_count; i++) {
         const char *name = plan->clients[i].name;
-        if (has_own_key(plan, i)) {
+        if (has_own_key(plan, i) && plan->writes_requests) {
+            printf("# The holder of %s.key runs `strongroom cert create-client %s --csr`.\n", name,
+                   name);
+        } else if (has_own_key(plan, i)) {
             printf("# Send %s.crt to the holder of %s.key.\n", name, name);
         } else if (i >= BUILT_IN_CLIENTS) {
             printf(
@@ -136,10 +144,35 @@ static void print_client_advice(const struct plan *plan)
          "bound key.");
 }
 
-static void print_commands(const struct plan *plan)
+/* Prints the signing requests, and returns their paths. NULL: @plan writes none. */
+static json_t *report_requests(const struct plan *plan)
+{
+    if (!plan->writes_requests) {
+        return NULL;
+    }
+    json_t *paths = json_array();
+    for (size_t i = 0; i < plan->count; i++) {
+        json_array_append_new(paths,
+                              json_sprintf("%s/%s/tls/node.csr", plan->out, plan->nodes[i].name));
+    }
+    for (size_t i = 0; i < plan->client_count; i++) {
+        if (!has_own_key(plan, i)) {
+            json_array_append_new(
+                paths, json_sprintf("%s/operator/%s.csr", plan->out, plan->clients[i].name));
+        }
+    }
+    for (size_t i = 0; !output_is_json() && i < json_array_size(paths); i++) {
+        printf("%s#   %s\n",
+               i == 0 ? "# First have each FILE.csr signed, and save its certificate as FILE.crt:\n"
+                      : "",
+               json_string_value(json_array_get(paths, i)));
+    }
+    return paths;
+}
+
+static void add_machine_commands(const struct plan *plan, json_t *lines)
 {
     const char *out = plan->out;
-    json_t *lines = json_array();
     for (const struct machine *node = plan->nodes; node < plan->nodes + plan->count; node++) {
         machine_add_commands(node, out, true, lines);
     }
@@ -150,6 +183,14 @@ static void print_commands(const struct plan *plan)
                      plan->nodes[0].name, plan->nodes[0].url_host, out, out,
                      has_own_key(plan, CLIENT_ROOT) ? "root.key"
                                                     : SR_PATH(out, "operator/root.key")));
+}
+
+static void print_commands(const struct plan *plan)
+{
+    const char *out = plan->out;
+    json_t *requests = report_requests(plan);
+    json_t *lines = json_array();
+    (plan->namespace != NULL ? kubernetes_add_commands : add_machine_commands)(plan, lines);
     for (size_t i = 0; !output_is_json() && i < json_array_size(lines); i++) {
         puts(json_string_value(json_array_get(lines, i)));
     }
@@ -158,7 +199,16 @@ static void print_commands(const struct plan *plan)
         print_client_advice(plan);
     }
     json_t *off = report_protections(plan);
-    output_result(json_pack("{sssoso}", "directory", out, "commands", lines, "off", off),
+    json_t *result = json_pack("{sssososo*}", "directory", out, "commands", lines, "off", off,
+                               "requests", requests);
+    if (plan->namespace != NULL) {
+        output_result(
+            result,
+            "# First set the image in %s/values.yaml, and keep that file under version control.\n",
+            out);
+        return;
+    }
+    output_result(result,
                   "# Status page: ssh -N -L " PAGE_PORT ":127.0.0.1:" PAGE_PORT
                   " root@%s, then open http://127.0.0.1:" PAGE_PORT "/\n",
                   plan->nodes[0].host);
@@ -193,10 +243,30 @@ static void prompt_missing(struct plan *plan)
     }
 }
 
+static int read_ca(const struct command_context *ctx, struct plan *plan)
+{
+    struct sr_err err = {0};
+    plan->writes_requests = option_is_set(ctx, "--csr");
+    if (plan->writes_requests && (plan->ca_certificate == NULL || plan->ca_key != NULL)) {
+        return command_usage(ctx, "--csr requires --ca-cert, and excludes --ca-key");
+    }
+    /* Without rules, the peer port accepts every certificate of the CA. */
+    if (plan->writes_requests && !option_is_set(ctx, "--certificate-name")) {
+        return command_usage(
+            ctx, "--csr requires --certificate-name; see docs/operations/company-ca.md");
+    }
+    if (!plan->writes_requests && (plan->ca_certificate == NULL) != (plan->ca_key == NULL)) {
+        return command_usage(ctx, "without --csr, --ca-cert and --ca-key require each other");
+    }
+    return name_rules_read(ctx, &plan->rules, &err) == SR_OK ? EXIT_DONE
+                                                             : command_usage(ctx, "%s", err.text);
+}
+
 static int read_plan(const struct command_context *ctx, struct plan *plan)
 {
     *plan = (struct plan){.name = option_text(ctx, "--name", ""),
                           .out = option_text(ctx, "--out", NULL),
+                          .namespace = option_text(ctx, "--kubernetes", NULL),
                           .no_hybrid = option_is_set(ctx, "--no-hybrid"),
                           .ipv6 = option_is_set(ctx, "--ipv6"),
                           .service = option_text(ctx, "--service", NULL),
@@ -207,6 +277,11 @@ static int read_plan(const struct command_context *ctx, struct plan *plan)
                           .credentials = option_text(ctx, "--credentials", NULL),
                           .ca_certificate = option_text(ctx, "--ca-cert", NULL),
                           .ca_key = option_text(ctx, "--ca-key", NULL)};
+    if (plan->namespace != NULL && (!sr_is_name(plan->namespace) || !sr_is_name(plan->name) ||
+                                    option_is_set(ctx, "--standby"))) {
+        return command_usage(ctx, "--kubernetes and --name each need 1 to 63 of a-z, 0-9, and '-', "
+                                  "and the chart has no --standby");
+    }
     const char *node = NULL;
     while ((node = option_at(ctx, "--node", plan->count)) != NULL) {
         const char *error = add_node(plan, node, false);
@@ -214,8 +289,8 @@ static int read_plan(const struct command_context *ctx, struct plan *plan)
             return command_usage(ctx, "--node %s: %s", node, error);
         }
     }
-    if ((plan->ca_certificate == NULL) != (plan->ca_key == NULL)) {
-        return command_usage(ctx, "--ca-cert and --ca-key require each other");
+    if (read_ca(ctx, plan) != EXIT_DONE) {
+        return EXIT_USAGE;
     }
     if (plan->service != NULL &&
         (*plan->service == 0 || plan->service[strspn(plan->service, "." DNS_LABEL)] != 0)) {
@@ -296,7 +371,7 @@ static int run_init(struct command_context *ctx)
     if (read_plan(ctx, &plan) != EXIT_DONE || read_clients(ctx, &plan) != EXIT_DONE) {
         return EXIT_USAGE;
     }
-    if (isatty(STDIN_FILENO)) {
+    if (isatty(STDIN_FILENO) && plan.namespace == NULL) {
         prompt_missing(&plan);
     }
     if (!sr_is_name(plan.name)) {
@@ -320,17 +395,21 @@ static int run_init(struct command_context *ctx)
 }
 
 const struct command init_commands[] = {
-    GROUP("cluster", "create, reload, seal, and recover the cluster", ""),
+    GROUP("cluster", "create, reload, and seal the cluster, and move its leader",
+          "To replace a cluster after a disaster, see `strongroom takeover`."),
     COMMAND(
         "cluster init", "", run_init,
         "generate the configuration, keys, and certificates of a new cluster",
         "Writes DIR/NODE, the contents of /etc/strongroom, for each machine of a new cluster, and "
         "prints the commands that start it. In DIR/operator, root.crt and officer.crt are for two "
-        "different administrators, and failover.crt is for `strongroom cluster promote`. "
+        "different administrators, and failover.crt is for `strongroom takeover promote`. "
         "policy.yaml has the settings of the entire cluster, for `strongroom policy apply`. "
         "Authentication, password rules, and the audit log are always "
         "enabled. On a terminal, prompts for the name and the nodes.\n"
-        "    strongroom cluster init --name NAME --node NAME,ZONE,HOST... --out DIR",
+        "    strongroom cluster init --name NAME --node NAME,ZONE,HOST... --out DIR\n"
+        "With --kubernetes, it writes DIR/values.yaml for the Helm chart, which has the same "
+        "policy, instead of the configurations and policy.yaml. Each --node is then only "
+        "NAME,ZONE.",
         OPTIONS(
             OPTION("--name NAME", "the name of the cluster"),
             OPTION("--node NAME,ZONE,HOST",
@@ -340,6 +419,7 @@ const struct command init_commands[] = {
             OPTION("--primary-region NAME", "the region of the nodes (default: primary)"),
             OPTION("--standby-region NAME", "that of the standbys (default: secondary)"),
             OPTION("--out DIR", "the directory to create"),
+            OPTION("--kubernetes NAMESPACE", "write values for the Helm chart, in this namespace"),
             OPTION("--service HOST",
                    "an additional DNS name for all nodes, such as a load balancer's"),
             OPTION("--ipv6", "listen on IPv6 even if no HOST is an IPv6 address"),
@@ -354,7 +434,8 @@ const struct command init_commands[] = {
             OPTION("--public-key NAME=FILE",
                    "certify and bind this key from `strongroom cert create-key`, for root, "
                    "officer, failover, or a user; repeatable"),
-            OPTION("--ca-cert FILE", "issue the certificates with this existing CA"),
-            OPTION("--ca-key FILE", "the private key of that CA, which is not copied")),
+            OPTION("--ca-cert FILE", "the existing CA that issues the certificates"),
+            OPTION("--ca-key FILE", "the private key of that CA, which is not copied"), CSR_OPTION,
+            CERTIFICATE_NAME_OPTION),
         policy_options, retention_options),
     {0}};

@@ -17,7 +17,9 @@
 #include "base/secret.h"
 #include "base/tree.h"
 #include "cli/cluster/init_files.h"
+#include "cli/cluster/kubernetes.h"
 #include "cli/encryption/certificate.h"
+#include "cli/encryption/issued.h"
 #include "cli/encryption/keygen.h"
 #include "cli/encryption/public_key.h"
 #include "cli/util/newfile.h"
@@ -27,7 +29,7 @@
 
 #define ETC          "/etc/strongroom/"
 #define DROP_INS     "/etc/systemd/system/strongroom.service.d"
-#define OPTIONS_FILE "operator/init.json"
+#define OPTIONS_FILE ISSUED_OPTIONS_FILE
 #define POLICY       "operator/policy.yaml"
 
 struct path {
@@ -37,6 +39,7 @@ struct path {
 struct ca {
     const char *certificate;
     char key[PATH_MAX];
+    bool is_elsewhere; /* it gets signing requests, and its key is not used */
 };
 
 static const char installer[] =
@@ -48,6 +51,7 @@ static const char installer[] =
     "case $#:${2-} in 1: | 2:--bootstrap | 2:--no-start) ;; *) sed -n 2p \"$0\" >&2; exit 2 ;; "
     "esac\n"
     "test -f \"$1/master.key\" || { echo \"$1/master.key is missing\" >&2; exit 1; }\n"
+    "test -f \"$1/tls/node.crt\" || { echo \"$1/tls/node.crt is missing\" >&2; exit 1; }\n"
     "test ! -e " ETC "master.key || { echo 'this machine has a master key' >&2; exit 1; }\n"
     "test -x /usr/local/sbin/strongroomd || { # unless the tarball is installed\n"
     "    apt-get update\n"
@@ -87,34 +91,55 @@ static bool succeeded(int result, const char *path, struct sr_err *err)
     return result == 0 || sr_err_errno(err, SR_IO, errno, "%s", path) == SR_OK;
 }
 
-/* Creates @stem.crt and @stem.key, signed by @ca, or as a new CA if that is NULL. For a node,
- * @hosts is a NULL-terminated list. */
-static bool certify(const char *stem, const char *name, const struct ca *ca,
-                    const char *const *hosts, struct sr_err *err)
+/* Creates @stem.key, and @stem.crt or @stem.csr. @ca is NULL to create a CA. */
+static bool certify(const char *stem, struct sr_certificate_request request, const struct ca *ca,
+                    struct sr_err *err)
 {
-    struct sr_certificate_request request = {
-        .kind = SR_CERTIFICATE_CA, .common_name = name, .days = CA_DAYS};
-    if (ca != NULL) {
-        request.kind = SR_CERTIFICATE_CLIENT;
-        request.days = LEAF_DAYS;
-        request.ca_certificate = ca->certificate;
-        request.ca_key = ca->key;
+    const struct path key = join(stem, ".key");
+    if (ca != NULL && ca->is_elsewhere) {
+        /* Only the holder of a key can sign a request for it. */
+        return request.public_key != NULL ||
+               sr_certificate_write_request(&request, join(stem, ".csr").text, key.text, err) ==
+                   SR_OK;
     }
-    if (hosts != NULL) {
-        request.kind = SR_CERTIFICATE_NODE;
-        request.dns_names[request.dns_count++] = name;
+    request.days = ca == NULL ? CA_DAYS : LEAF_DAYS;
+    request.ca_certificate = ca == NULL ? NULL : ca->certificate;
+    request.ca_key = ca == NULL ? NULL : ca->key;
+    return sr_certificate_make(&request, join(stem, ".crt").text, key.text, err) == SR_OK;
+}
+
+static struct sr_certificate_request request_for(enum sr_certificate_kind kind, const char *name)
+{
+    return (struct sr_certificate_request){.kind = kind, .common_name = name};
+}
+
+static bool certify_node(const char *stem, const struct plan *plan, const struct machine *node,
+                         const struct ca *ca, struct sr_err *err)
+{
+    char name[SR_CERTIFICATE_NAME_BYTES];
+    if (name_rules_apply(&plan->rules, node->name, name, err) != SR_OK) {
+        return false;
     }
-    for (; hosts != NULL && *hosts != NULL; hosts++) {
-        const char *host = *hosts;
+    struct sr_certificate_request request =
+        request_for(SR_CERTIFICATE_NODE, sr_certificate_common_name(node->name, name));
+    request.dns_names[request.dns_count++] = name;
+    const char *const hosts[] = {node->host, plan->service, NULL};
+    for (const char *const *host = hosts; *host != NULL; host++) {
         struct in_addr address;
-        if (strchr(host, ':') != NULL || inet_pton(AF_INET, host, &address) == 1) {
-            request.addresses[request.address_count++] = host;
-        } else {
-            request.dns_names[request.dns_count++] = host;
+        if (strchr(*host, ':') != NULL || inet_pton(AF_INET, *host, &address) == 1) {
+            request.addresses[request.address_count++] = *host;
+        } else if (plan->rules.count == 0 || strcmp(*host, name) != 0) {
+            request.dns_names[request.dns_count++] = *host;
         }
     }
-    return sr_certificate_make(&request, join(stem, ".crt").text, join(stem, ".key").text, err) ==
-           SR_OK;
+    char service[256];
+    if (plan->namespace != NULL) {
+        snprintf(service, sizeof(service), "%s.%s.svc", plan->name, plan->namespace);
+        if (plan->service == NULL || strcmp(plan->service, service) != 0) {
+            request.dns_names[request.dns_count++] = service;
+        }
+    }
+    return certify(stem, request, ca, err);
 }
 
 static bool certify_clients(const struct plan *plan, const struct ca *ca, struct sr_err *err)
@@ -122,29 +147,27 @@ static bool certify_clients(const struct plan *plan, const struct ca *ca, struct
     bool ok = true;
     for (size_t i = 0; ok && i < plan->client_count; i++) {
         const struct plan_client *client = &plan->clients[i];
-        const struct sr_certificate_request request = {
-            .kind = SR_CERTIFICATE_CLIENT,
-            .common_name = client->name,
-            .days = LEAF_DAYS,
-            .ca_certificate = ca->certificate,
-            .ca_key = ca->key,
-            .public_key = client->public_key[0] != 0 ? client->public_key : NULL};
-        const char *stem = SR_PATH("operator", client->name);
-        ok = sr_certificate_make(&request, join(stem, ".crt").text, join(stem, ".key").text, err) ==
-             SR_OK;
+        struct sr_certificate_request request = request_for(SR_CERTIFICATE_CLIENT, client->name);
+        request.public_key = client->public_key[0] != 0 ? client->public_key : NULL;
+        ok = certify(SR_PATH("operator", client->name), request, ca, err);
     }
     return ok;
 }
 
-/* Binds the administrators, and each client that has its own key. @ret borrows from @texts. */
+/* Binds the administrators, and each client that has its own key. A CA that is elsewhere may issue
+ * the name "failover" to others, so that is then bound too. @ret borrows from @texts. */
 static int list_bindings(const struct plan *plan, char texts[CLIENTS_MAX][BINDING_CHARS],
                          struct policy_list *ret, struct sr_err *err)
 {
     for (size_t i = 0; i < plan->client_count; i++) {
         const struct plan_client *client = &plan->clients[i];
-        if (i == CLIENT_ROOT || i == CLIENT_OFFICER || client->public_key[0] != 0) {
-            const struct path certificate = join(SR_PATH("operator", client->name), ".crt");
-            SR_TRY(public_key_binding(client->name, certificate.text, texts[i], err));
+        bool has_own_key = client->public_key[0] != 0;
+        if (i == CLIENT_ROOT || i == CLIENT_OFFICER || has_own_key ||
+            (i == CLIENT_FAILOVER && plan->writes_requests)) {
+            const struct path made =
+                join(SR_PATH("operator", client->name), plan->writes_requests ? ".csr" : ".crt");
+            SR_TRY(public_key_binding(client->name, has_own_key ? client->public_key : made.text,
+                                      texts[i], err));
             ret->items[ret->count++] = texts[i];
         }
     }
@@ -183,6 +206,19 @@ static void print_backup(const struct plan *plan, const char *recovery_key, FILE
     print_field(out, "endpoint", plan->endpoint);
 }
 
+/* Moves the policy, whose text is @policy, into the chart's values. A second copy would soon be
+ * outdated. */
+static bool write_values(const struct plan *plan, const char *policy, struct sr_err *err)
+{
+    char text[32768];
+    FILE *out = fmemopen(text, sizeof(text), "w");
+    if (out == NULL) {
+        return succeeded(-1, "values.yaml", err);
+    }
+    kubernetes_print_values(plan, policy, out);
+    return write_text(out, text, "values.yaml", err) && succeeded(unlink(POLICY), POLICY, err);
+}
+
 static bool write_policy(const struct plan *plan, struct sr_err *err)
 {
     /* The key itself is in the policy, so that the file is valid on any machine. */
@@ -214,7 +250,7 @@ static bool write_policy(const struct plan *plan, struct sr_err *err)
     bool is_valid =
         write_text(out, text, POLICY, err) && sr_config_load_policy(POLICY, &policy, err) == SR_OK;
     sr_policy_close(&policy);
-    return is_valid;
+    return is_valid && (plan->namespace == NULL || write_values(plan, text, err));
 }
 
 /* Returns whether a node would accept the configuration at @path. */
@@ -239,6 +275,14 @@ static void print_join(FILE *out, const char *const *peers)
     fputs("    token_file: " ETC JOIN_TOKEN_FILE "\n", out);
 }
 
+/* A valid rule has no character that needs an escape. */
+static void print_rules(FILE *out, const struct name_rules *rules)
+{
+    for (size_t i = 0; i < rules->count; i++) {
+        fprintf(out, "%s    - \"%s\"\n", i == 0 ? "  certificate_names:\n" : "", rules->items[i]);
+    }
+}
+
 static void print_ports(FILE *out, const struct plan *plan)
 {
     static const char *const ports[] = {"client", "peer", "admin"};
@@ -248,6 +292,9 @@ static void print_ports(FILE *out, const struct plan *plan)
                 "    private_key: " ETC "tls/node.key\n    ca: " ETC "tls/%s.crt\n",
                 ports[i], plan->ipv6 ? "[::]" : "0.0.0.0", 2379 + i,
                 i == 2 ? "monitoring-ca" : "ca");
+        if (i == 1) {
+            print_rules(out, &plan->rules);
+        }
     }
 }
 
@@ -325,24 +372,30 @@ static int write_credentials(const struct plan *plan, struct sr_err *err)
     return sr_newfile_write(SR_PATH(plan->out, "backup.credentials"), 0400, text, size, err);
 }
 
+/* Writes the files in @dir that a pod gets from the chart instead. */
+static bool configure_machine(const struct plan *plan, const struct machine *node, const char *dir,
+                              struct sr_err *err)
+{
+    return succeeded(link(POLICY, join(dir, "/policy.yaml").text), dir, err) &&
+           (plan->credentials == NULL ||
+            succeeded(link("backup.credentials", join(dir, "/backup.credentials").text), dir,
+                      err)) &&
+           write_configuration(plan, node->name, dir, err);
+}
+
 static bool write_node(const struct plan *plan, const struct machine *node, const struct ca *ca,
                        struct sr_err *err)
 {
     const struct path dir = join(node->name, plan->peers != NULL ? ".new" : "");
     const char *name = dir.text;
-    const char *const hosts[] = {node->host, plan->service, NULL};
     return succeeded(mkdir(name, 0700), name, err) &&
            succeeded(mkdir(join(name, "/tls").text, 0700), name, err) &&
            succeeded(link("operator/ca.crt", join(name, "/tls/ca.crt").text), name, err) &&
            succeeded(link("operator/monitoring/ca.crt", join(name, "/tls/monitoring-ca.crt").text),
                      name, err) &&
-           succeeded(link(POLICY, join(name, "/policy.yaml").text), name, err) &&
-           (plan->credentials == NULL ||
-            succeeded(link("backup.credentials", join(name, "/backup.credentials").text), name,
-                      err)) &&
-           certify(join(name, "/tls/node").text, node->name, ca, hosts, err) &&
+           certify_node(join(name, "/tls/node").text, plan, node, ca, err) &&
            keygen_master(join(name, "/master.key").text, err) == SR_OK &&
-           write_configuration(plan, node->name, name, err);
+           (plan->namespace != NULL || configure_machine(plan, node, name, err));
 }
 
 /* Copies the certificate of an existing CA. Its key is not copied; @ca gets its absolute path. */
@@ -352,14 +405,20 @@ static bool import_ca(const struct plan *plan, struct ca *ca, struct sr_err *err
                                              .ca_key = plan->ca_key};
     const char *path = SR_PATH(plan->out, ca->certificate);
     return sr_certificate_copy_ca(&request, path, err) == SR_OK &&
-           succeeded(realpath(plan->ca_key, ca->key) == NULL, plan->ca_key, err);
+           (ca->is_elsewhere ||
+            succeeded(realpath(plan->ca_key, ca->key) == NULL, plan->ca_key, err));
 }
 
 /* Saves the options that a joining node shares with the initial ones. */
 static bool save_options(const struct plan *plan, struct sr_err *err)
 {
+    json_t *rules = plan->rules.count > 0 ? json_array() : NULL;
+    for (size_t i = 0; i < plan->rules.count; i++) {
+        json_array_append_new(rules, json_string(plan->rules.items[i]));
+    }
     json_t *options =
-        json_pack("{ss sb ss*}", "name", plan->name, "ipv6", plan->ipv6, "service", plan->service);
+        json_pack("{ss ss* sb ss* so*}", "name", plan->name, "namespace", plan->namespace, "ipv6",
+                  plan->ipv6, "service", plan->service, "certificate_names", rules);
     char text[16384];
     size_t size = options == NULL ? 0 : json_dumpb(options, text, sizeof(text), JSON_INDENT(2));
     json_decref(options);
@@ -381,6 +440,22 @@ static json_t *load_options(struct plan *plan, struct sr_err *err)
         json_decref(options);
         return NULL;
     }
+    if (plan->namespace == NULL && json_object_get(options, "namespace") != NULL) {
+        sr_err_set(err, SR_INVALID, "%s is for Kubernetes: see docs/operations/kubernetes.md",
+                   plan->out);
+        json_decref(options);
+        return NULL;
+    }
+    /* The rules of the command replace the saved ones, which may be outdated. */
+    json_t *rules = plan->rules.count == 0 ? json_object_get(options, "certificate_names") : NULL;
+    for (size_t i = 0; i < json_array_size(rules); i++) {
+        if (name_rules_add(&plan->rules, json_string_value(json_array_get(rules, i)), err) !=
+            SR_OK) {
+            sr_err_prefix(err, "%s/" OPTIONS_FILE, plan->out);
+            json_decref(options);
+            return NULL;
+        }
+    }
     plan->ipv6 |= ipv6 != 0;
     plan->credentials = access("backup.credentials", F_OK) == 0 ? "backup.credentials" : NULL;
     return options;
@@ -388,23 +463,28 @@ static json_t *load_options(struct plan *plan, struct sr_err *err)
 
 static bool write_all(const struct plan *plan, struct sr_err *err)
 {
-    static const struct ca monitoring = {"operator/monitoring/ca.crt",
-                                         "operator/monitoring/ca.key"};
-    struct ca ca = {"operator/ca.crt", "operator/ca.key"};
+    static const struct ca monitoring = {"operator/monitoring/ca.crt", "operator/monitoring/ca.key",
+                                         false};
+    struct ca ca = {"operator/ca.crt", "operator/ca.key", plan->writes_requests};
     const char *directory = SR_PATH(plan->out, "operator");
-    bool ok = succeeded(mkdir(directory, 0700), plan->out, err) &&
-              (plan->credentials == NULL || write_credentials(plan, err) == SR_OK) &&
-              (plan->ca_key == NULL || import_ca(plan, &ca, err)) &&
-              succeeded(chdir(plan->out), plan->out, err) &&
-              succeeded(mkdir("operator/monitoring", 0700), plan->out, err) &&
-              (plan->ca_key != NULL || certify("operator/ca", "Strongroom CA", NULL, NULL, err)) &&
-              certify_clients(plan, &ca, err) &&
-              certify("operator/monitoring/ca", "Strongroom monitoring CA", NULL, NULL, err) &&
-              certify("operator/monitoring/client", "monitoring", &monitoring, NULL, err) &&
-              keygen_recovery("operator/recovery.key", "operator/recovery.pub", plan->no_hybrid,
-                              err) == SR_OK &&
-              write_policy(plan, err) &&
-              sr_newfile_write("install.sh", 0644, installer, strlen(installer), err) == SR_OK;
+    bool ok =
+        succeeded(mkdir(directory, 0700), plan->out, err) &&
+        (plan->credentials == NULL || write_credentials(plan, err) == SR_OK) &&
+        (plan->ca_certificate == NULL || import_ca(plan, &ca, err)) &&
+        succeeded(chdir(plan->out), plan->out, err) &&
+        succeeded(mkdir("operator/monitoring", 0700), plan->out, err) &&
+        (plan->ca_certificate != NULL ||
+         certify("operator/ca", request_for(SR_CERTIFICATE_CA, "Strongroom CA"), NULL, err)) &&
+        certify_clients(plan, &ca, err) &&
+        certify("operator/monitoring/ca",
+                request_for(SR_CERTIFICATE_CA, "Strongroom monitoring CA"), NULL, err) &&
+        certify("operator/monitoring/client", request_for(SR_CERTIFICATE_CLIENT, "monitoring"),
+                &monitoring, err) &&
+        keygen_recovery("operator/recovery.key", "operator/recovery.pub", plan->no_hybrid, err) ==
+            SR_OK &&
+        write_policy(plan, err) &&
+        (plan->namespace != NULL ||
+         sr_newfile_write("install.sh", 0644, installer, strlen(installer), err) == SR_OK);
     for (size_t i = 0; ok && i < plan->count; i++) {
         ok = write_node(plan, &plan->nodes[i], &ca, err);
     }
@@ -428,7 +508,7 @@ bool init_write(const struct plan *plan, struct sr_err *err)
 bool init_write_joining(const struct plan *plan, struct sr_err *err)
 {
     struct plan complete = *plan;
-    struct ca ca = {"operator/ca.crt", "operator/ca.key"};
+    struct ca ca = {"operator/ca.crt", "operator/ca.key", plan->writes_requests};
     json_t *options = NULL;
     int previous = open(".", O_PATH | O_DIRECTORY | O_CLOEXEC);
     if (previous < 0) {
@@ -437,7 +517,9 @@ bool init_write_joining(const struct plan *plan, struct sr_err *err)
     bool ok = (plan->ca_key == NULL ||
                succeeded(realpath(plan->ca_key, ca.key) == NULL, plan->ca_key, err)) &&
               succeeded(chdir(plan->out), plan->out, err) &&
-              succeeded(access(ca.key, R_OK), "read the CA's key; specify it with --ca-key", err) &&
+              (ca.is_elsewhere ||
+               succeeded(access(ca.key, R_OK),
+                         "read the CA's key; specify it with --ca-key, or use --csr", err)) &&
               (options = load_options(&complete, err)) != NULL &&
               write_node(&complete, &complete.nodes[0], &ca, err);
     ok = succeeded(fchdir(previous), "the current directory", err) && ok;

@@ -11,6 +11,7 @@
 
 #include "base/err.h"
 #include "cli/cluster/machine.h"
+#include "cli/encryption/issuing.h"
 #include "cli/policy/default_policy.h"
 
 #define VOTERS_MAX      5
@@ -30,6 +31,7 @@ struct plan_client {
 
 struct plan {
     const char *name, *out;
+    const char *namespace; /* of the Helm release; NULL: the nodes are machines */
     struct machine nodes[VOTERS_MAX + STANDBYS_MAX]; /* the voters first */
     size_t count;
     size_t standby_count;
@@ -40,6 +42,8 @@ struct plan {
     const char *service; /* a DNS name for all nodes, or NULL */
     const char *backup, *subject_keys_url, *region, *endpoint, *credentials; /* each may be NULL */
     const char *ca_certificate, *ca_key; /* files of an existing CA; both NULL: create one */
+    bool writes_requests;                /* instead of certificates; ca_key is then NULL */
+    struct name_rules rules;
     struct default_policy policy;
     struct plan_client clients[CLIENTS_MAX];
     size_t client_count;

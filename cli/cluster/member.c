@@ -261,8 +261,7 @@ static int add_member(struct command_context *ctx)
     if (request.standby && (!option_is_set(ctx, "--region") || request.learner)) {
         return command_usage(ctx, "--standby needs --region, and excludes --learner");
     }
-    bool has_files = option_is_set(ctx, "--out") || option_is_set(ctx, "--host") ||
-                     option_is_set(ctx, "--ca-key");
+    bool has_files = option_given_of(ctx, member_files_options) != NULL;
     bool has_address = option_is_set(ctx, "--peer-address");
     if (option_is_set(ctx, "--join-file") && (!has_address || ctx->file != NULL)) {
         return command_usage(ctx, "--join-file needs --peer-address, and excludes --token-file");
@@ -296,9 +295,10 @@ static int inherit(struct command_context *ctx, const Member *old, AddRequest *r
  */
 static int replace_in_place(struct command_context *ctx)
 {
-    if (ctx->arg_count > 1 || option_is_set(ctx, "--host") || option_is_set(ctx, "--out") ||
-        option_is_set(ctx, "--ca-key") || option_is_set(ctx, "--zone")) {
-        return command_usage(ctx, "--join-file excludes NAME, --host, --out, --ca-key, and --zone");
+    if (ctx->arg_count > 1 || option_given_of(ctx, member_files_options) != NULL ||
+        option_is_set(ctx, "--zone")) {
+        return command_usage(ctx, "--join-file excludes NAME, --host, --out, --ca-key, --csr, "
+                                  "--certificate-name, and --zone");
     }
     AddRequest request = add_request_of(ctx, ctx->args[0]);
     const Members *members = members_fetch(command_remote(ctx), &ctx->err);

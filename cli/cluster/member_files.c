@@ -18,6 +18,8 @@ const struct command_option member_files_options[] = {
     OPTION("--host HOST", "the DNS name or IP address of its machine"),
     OPTION("--out DIR", "write DIR/NAME for install.sh; DIR is from `strongroom cluster init`"),
     OPTION("--ca-key FILE", "the private key of the CA (default: DIR/operator/ca.key)"),
+    CSR_OPTION,
+    CERTIFICATE_NAME_OPTION,
     {0}};
 
 int member_files_open_directory(struct member_files *files, struct command_context *ctx)
@@ -40,6 +42,13 @@ int member_files_open(struct member_files *files, struct command_context *ctx,
     *files = (struct member_files){0};
     if (!option_is_set(ctx, "--out") || host == NULL) {
         return command_usage(ctx, "specify both --host and --out");
+    }
+    files->writes_request = option_is_set(ctx, "--csr");
+    if (files->writes_request && option_is_set(ctx, "--ca-key")) {
+        return command_usage(ctx, "--csr excludes --ca-key");
+    }
+    if (name_rules_read(ctx, &files->rules, &ctx->err) != SR_OK) {
+        return command_usage(ctx, "%s", ctx->err.text);
     }
     snprintf(text, sizeof(text), "%s,%s,%s", request->name,
              request->zone[0] != 0 ? request->zone : "inherited", host);
@@ -94,6 +103,8 @@ int member_files_stage(struct member_files *files, struct command_context *ctx,
     struct plan plan = {.out = files->out,
                         .count = 1,
                         .peers = peers,
+                        .writes_requests = files->writes_request,
+                        .rules = files->rules,
                         .ca_key = option_text(ctx, "--ca-key", NULL)};
     SR_TRY(check_unused(files, members, replaced, &ctx->err));
     snprintf(files->machine.zone, sizeof(files->machine.zone), "%s", request->zone);
@@ -142,6 +153,11 @@ int member_files_commit(struct member_files *files, const char *token, struct sr
 json_t *member_files_commands(const struct member_files *files)
 {
     json_t *lines = json_array();
+    if (files->writes_request) {
+        json_array_append_new(lines, json_sprintf("# First have %s/%s/tls/node.csr signed, and "
+                                                  "save the certificate as node.crt beside it.",
+                                                  files->out, files->machine.name));
+    }
     machine_add_commands(&files->machine, files->out, false, lines);
     json_array_append_new(lines, json_sprintf("strongroom member wait %s", files->machine.name));
     return lines;

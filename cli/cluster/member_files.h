@@ -19,6 +19,8 @@ struct member_files {
     char peer_address[300], client_url[300];
     char *client_urls[1];
     char ca[PATH_MAX];
+    bool writes_request; /* instead of a certificate */
+    struct name_rules rules;
     char staged[PATH_MAX]; /* empty: nothing was written */
 };
 

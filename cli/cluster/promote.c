@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Implements `strongroom cluster promote`, which turns the standbys of a region (members that
+ * Implements `strongroom takeover promote`, which turns the standbys of a region (members that
  * receive the log, but do not vote) into a new cluster after the voters are lost. The new cluster
  * continues the log of the most advanced standby, the source.
  *
@@ -215,10 +215,11 @@ static void report(const struct promote *promote, const sr_failover_status *lead
         "Next: %s.\n",
         promotion->region, promotion->cluster_id, name, promoted, leader->voters_ready,
         promotion->revision, last, promotion->from_cluster_id, leader->header->revision, merged,
-        leader->membership->rehearsal != NULL ? "this is a rehearsal, so run `strongroom cluster "
-                                                "rehearsal-report` for its RTO and RPO"
-                                              : "move the clients, and when the old region "
-                                                "returns, run `strongroom node export-lost` there");
+        leader->membership->rehearsal != NULL
+            ? "this is a rehearsal, so run `strongroom takeover "
+              "rehearsal-report` for its RTO and RPO"
+            : "move the clients, and when the old region "
+              "returns, run `strongroom takeover export-lost` there");
 }
 
 /* Prints the result, and returns an exit code. The source has read the targets again when it
@@ -236,6 +237,14 @@ static int finish(const struct promote *promote, const sr_failover_status *leade
                           "the new cluster serves, but lacks changes of access: see the warnings");
 }
 
+/* Returns the length of @reason without its remedy. A run that waits may still succeed, as when its
+ * source takes long to read the backups. An operator who followed the remedy then would override a
+ * check, or abandon a source that has the latest writes. So only a failure prints it. */
+static int without_remedy(const char *reason)
+{
+    return (int)strcspn(reason, ":");
+}
+
 /* Warns once of a @reason that has lasted for REPORT_MS. Reasons are static strings, so their
  * addresses can be compared. */
 static void report_wait(struct promote *promote, const char *reason)
@@ -245,7 +254,7 @@ static void report_wait(struct promote *promote, const char *reason)
         promote->report_ms = promote->survey.result.now_ms + REPORT_MS;
     } else if (reason != NULL && promote->survey.result.now_ms >= promote->report_ms) {
         promote->report_ms = UINT64_MAX;
-        output_warning("waiting: %s", reason);
+        output_warning("waiting: %.*s", without_remedy(reason), reason);
     }
 }
 
@@ -299,7 +308,8 @@ static int run_step(struct promote *promote, const struct sr_failover_step *step
             "timed out: %s%s%s", step->reason, ctx->err.text[0] != 0 ? "; " : "", ctx->err.text);
     }
     report_wait(promote, step->reason);
-    progress_show("%s", step->reason != NULL ? step->reason : "calling the members");
+    const char *activity = step->reason != NULL ? step->reason : "calling the members";
+    progress_show("%.*s", without_remedy(activity), activity);
     int code = call_members(promote, step);
     /* The pause varies, so that two operators do not keep starting the same round. */
     (void)sr_clock_sleep((unsigned)(PAUSE_MS + sr_clock_monotonic_ns() % PAUSE_MS), NULL);
@@ -408,7 +418,7 @@ static int run_promote(struct command_context *ctx)
 
 const struct command promote_commands[] = {
     COMMAND(
-        "cluster promote", "", run_promote,
+        "takeover promote", "", run_promote,
         "fail over: make the standbys of a region a new cluster",
         "Turns the standbys of a region into a new cluster, in place, after the primary region is "
         "lost. It continues from the most advanced standby, and prints the last revision that it "

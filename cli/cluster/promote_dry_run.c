@@ -105,6 +105,9 @@ static void print_text(const struct loss *loss, const char *name, const char *ti
                    loss->backups->losses[i]->text);
     }
     losses_close(&printed);
+    if (loss->member_revision > revision) {
+        printf("A member is ahead: a recovery from its disk takes longer, but loses less.\n");
+    }
     if (loss->backup_revision > revision) {
         printf("The backups are ahead: a restore takes longer, but may lose less.\n");
     }

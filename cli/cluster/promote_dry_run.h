@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Implements `strongroom cluster promote --dry-run`. A promotion makes the standbys of a region a
+ * Implements `strongroom takeover promote --dry-run`. A promotion makes the standbys of a region a
  * new cluster, and loses the writes that had not reached the most advanced one, its source. The dry
  * run shows that cost first, so that the operator can choose to wait, or to restore a backup
  * instead.

@@ -49,14 +49,23 @@ static int reload_nodes(struct command_context *ctx)
     sr_remote_allow_key_source(&ctx->remote, 1); /* a node tests a new master key command */
     int code = broadcast_call(&broadcast);
     size_t failed = 0;
+    const char *hint = NULL;
     for (size_t i = 0; i < broadcast.count; i++) {
-        failed += !broadcast.calls[i]->is_duplicate && !report(broadcast.calls[i]);
+        const struct node_call *node_call = broadcast.calls[i];
+        if (node_call->is_duplicate || report(node_call)) {
+            continue;
+        }
+        failed++;
+        /* Only a node that has responded has found a fault in its files. */
+        if (node_call->response != NULL) {
+            hint = "fix the cause, and reload again; `strongroomd --check` lists all errors";
+        } else if (hint == NULL) {
+            hint = node_call->remote.hint;
+        }
     }
     if (failed > 0) {
-        code = output_failure(
-            ctx->command, EXIT_FAILED,
-            "fix the cause, and reload again; `strongroomd --check` lists all errors",
-            "%zu of the nodes failed to reload", failed);
+        code = output_failure(ctx->command, EXIT_FAILED, hint, "%zu of the nodes failed to reload",
+                              failed);
     }
     broadcast_close(&broadcast);
     return code;

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Collects the statuses of the members for `strongroom cluster promote`, which makes the standbys
+ * Collects the statuses of the members for `strongroom takeover promote`, which makes the standbys
  * of a region a new cluster after the voters are lost.
  *
  * Without a leader, each member has only its own, possibly outdated, list of members. So the survey

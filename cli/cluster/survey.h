@@ -2,7 +2,7 @@
  *
  * Collects the failover status of every member that any reachable member knows of.
  *
- * `strongroom cluster promote` runs when there is no leader, and so no authoritative list of
+ * `strongroom takeover promote` runs when there is no leader, and so no authoritative list of
  * members. A standby that it overlooked could have the latest writes. So a survey calls each member
  * directly, and adds all members that the responses name.
  *

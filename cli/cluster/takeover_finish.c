@@ -9,7 +9,7 @@
  * 2. It gets the operator's consent to exactly that list. Until then, it changes nothing.
  * 3. It records the wipes, and requests the discards.
  *
- * These are the calls of `backup discard` and `erase wiped`, so the server's rules and audit
+ * These are the calls of `takeover discard` and `erase wiped`, so the server's rules and audit
  * entries are the same. A repeated request for a discard keeps its pending action, so an
  * interrupted command can be run again.
  */

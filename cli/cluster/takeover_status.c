@@ -98,10 +98,10 @@ static void print_remainder(struct leftovers *left, const Strongroom__Superseded
         (void)snprintf(command, sizeof(command), "strongroom pending confirm %" PRIu64, action_id);
     } else if (is_unread) {
         (void)snprintf(command, sizeof(command),
-                       "strongroom access merge --from %s --recovery-key FILE",
+                       "strongroom takeover merge --from %s --recovery-key FILE",
                        url_of(left, backups->target));
     } else {
-        (void)snprintf(command, sizeof(command), "strongroom backup discard %016" PRIx64,
+        (void)snprintf(command, sizeof(command), "strongroom takeover discard %016" PRIx64,
                        backups->cluster_id);
     }
     left->can_finish |= action_id == 0 && !is_unread;
@@ -159,7 +159,7 @@ static void list_missing_backups(struct leftovers *left)
             (void)snprintf(command, sizeof(command), "strongroom pending confirm %" PRIu64,
                            action_id);
         } else {
-            (void)snprintf(command, sizeof(command), "strongroom backup discard %016" PRIx64,
+            (void)snprintf(command, sizeof(command), "strongroom takeover discard %016" PRIx64,
                            cluster_id);
         }
         print_item(left, "missing_backups", json_pack("{so}", "cluster", sr_json_id(cluster_id)),
@@ -274,9 +274,11 @@ static int run_status(struct command_context *ctx)
 }
 
 const struct command takeover_commands[] = {
-    GROUP("takeover", "finish a restore, a recovery, or a promotion",
-          "Each of these replaces an old cluster, which leaves backups and disks behind. Erasures "
-          "do not complete until you have dealt with those."),
+    GROUP("takeover", "restore, recover, or fail over after a disaster",
+          "A takeover replaces a lost cluster with a new one. Use `promote` if another region has "
+          "standbys, `recover` if the disk of a member is left, and otherwise `restore`.\n"
+          "The old cluster leaves backups and disks behind, and erasures do not complete until you "
+          "have dealt with those. `status` lists them, each with its next command."),
     COMMAND("takeover status", "", run_status, "list what superseded clusters have left",
             "Lists the remainders and the subject keys at the backup targets, and the former key "
             "holders, each with the next command for it. With --json, it prints one object for "

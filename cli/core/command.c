@@ -8,6 +8,7 @@
 #include <string.h>
 
 #include "base/hex.h"
+#include "cli/rpc/hints.h"
 
 mode_t callers_umask;
 
@@ -255,7 +256,7 @@ int command_fail(const struct command_context *ctx)
     }
     if (result.code != STRONGROOM_OUTCOME_UNKNOWN ||
         memcmp(&result.request_id, &none, sizeof(none)) == 0) {
-        return output_failed_call(ctx->command, &result, sr_remote_hint(&result));
+        return output_failed_call(ctx->command, &result, hint_for(&result));
     }
     char id[2 * sizeof(none) + 1];
     char hint[160];

@@ -12,8 +12,10 @@
 #include "cli/core/command.h"
 #include "cli/encryption/certificate.h"
 #include "cli/encryption/issued.h"
+#include "cli/encryption/issuing.h"
 #include "cli/encryption/public_key.h"
 #include "cli/util/output.h"
+#include "proto/member.h"
 
 #define DAYS_MAX 36500
 
@@ -50,19 +52,40 @@ static bool make_paths(const struct command_context *ctx, const char *stem, cons
            snprintf(paths->key, PATH_MAX, "%s/%s.key", dir, stem) < PATH_MAX;
 }
 
+static int create_request(struct command_context *ctx, const struct sr_certificate_request *request,
+                          const struct paths *paths)
+{
+    if (sr_certificate_write_request(request, paths->file, paths->key, &ctx->err) != SR_OK) {
+        return output_failure(ctx->command, EXIT_FAILED, NULL, "%s", ctx->err.text);
+    }
+    output_result(json_pack("{ssss}", "request", paths->file, "key", paths->key), "%s\n%s\n",
+                  paths->file, paths->key);
+    return EXIT_DONE;
+}
+
 static int create(struct command_context *ctx, struct sr_certificate_request request)
 {
     bool is_ca = request.kind == SR_CERTIFICATE_CA;
     struct paths paths;
-    request.common_name = is_ca ? "Strongroom CA" : ctx->args[0];
+    bool is_request = !is_ca && option_is_set(ctx, "--csr");
+    if (request.common_name == NULL) {
+        request.common_name = is_ca ? "Strongroom CA" : ctx->args[0];
+    }
+    if (is_request && (request.public_key != NULL || option_is_set(ctx, "--days"))) {
+        return reject(ctx, "--csr", "excludes --public-key and --days");
+    }
     request.days = (unsigned)option_number(ctx, "--days", is_ca ? CA_DAYS : LEAF_DAYS);
-    if (strcmp(request.common_name, "ca") == 0) {
+    if (!is_ca && strcmp(ctx->args[0], "ca") == 0) {
         return reject(ctx, "ca", "this name is reserved for the CA");
     }
-    if (!make_paths(ctx, is_ca ? "ca" : request.common_name, "crt", &paths, &request)) {
+    if (!make_paths(ctx, is_ca ? "ca" : ctx->args[0], is_request ? "csr" : "crt", &paths,
+                    &request)) {
         return reject(ctx, "--dir", "too long");
     }
     mkdir(option_text(ctx, "--dir", ""), 0700); /* it may exist; otherwise the next step fails */
+    if (is_request) {
+        return create_request(ctx, &request, &paths);
+    }
     if (sr_certificate_make(&request, paths.file, paths.key, &ctx->err) != SR_OK) {
         return output_failure(ctx->command, EXIT_FAILED, NULL, "%s", ctx->err.text);
     }
@@ -80,9 +103,29 @@ static int create_ca(struct command_context *ctx)
     return create(ctx, (struct sr_certificate_request){.kind = SR_CERTIFICATE_CA});
 }
 
+/* Replaces the bare name @member in @request by @name. False: there is no space for that. */
+static bool rename_member(struct sr_certificate_request *request, const char *member,
+                          const char *name)
+{
+    size_t kept = 0;
+    for (size_t i = 0; i < request->dns_count; i++) {
+        if (strcmp(request->dns_names[i], member) != 0 &&
+            strcmp(request->dns_names[i], name) != 0) {
+            request->dns_names[kept++] = request->dns_names[i];
+        }
+    }
+    if (kept == SR_SAN_MAX) {
+        return false;
+    }
+    request->dns_names[kept] = name;
+    request->dns_count = kept + 1;
+    return true;
+}
+
 /* Issues a certificate for the hosts of the one at @path. A node checks only its own client URLs,
- * so it would accept one that lacks the name of a load balancer, whose clients would then fail. */
-static int create_node_like(struct command_context *ctx, const char *path)
+ * so it would accept one that lacks the name of a load balancer, whose clients would then fail.
+ * Unless @name is NULL, it replaces the bare name of the member. */
+static int create_node_like(struct command_context *ctx, const char *path, const char *name)
 {
     struct sr_certificate_request request = {.kind = SR_CERTIFICATE_NODE};
     struct issued old;
@@ -92,13 +135,20 @@ static int create_node_like(struct command_context *ctx, const char *path)
     if (issued_read_names(path, &old, &ctx->err) != SR_OK) {
         return reject(ctx, "--names-from", ctx->err.text);
     }
-    if (old.has_other_names) {
+    if (old.has_other_names || (old.has_other_subject && !option_is_set(ctx, "--csr"))) {
         return reject(ctx, path, "has names that this command cannot issue; use --dns and --ip");
     }
-    if (strcmp(old.name, ctx->args[0]) != 0 || old.dns_count == 0) {
+    /* A full name does not show whose it is. */
+    if ((sr_is_name(old.name) && strcmp(old.name, ctx->args[0]) != 0) || old.dns_count == 0) {
         return reject(ctx, path, "not a certificate of this member");
     }
     issued_copy_hosts(&old, &request);
+    if (name != NULL && !rename_member(&request, ctx->args[0], name)) {
+        return reject(ctx, path, "has too many names");
+    }
+    request.common_name = name != NULL          ? sr_certificate_common_name(ctx->args[0], name)
+                          : old.name[0] != '\0' ? old.name
+                                                : NULL;
     return create(ctx, request);
 }
 
@@ -109,8 +159,15 @@ static int create_node(struct command_context *ctx)
     if (!consists_of(ctx->args[0], LOWER DIGITS "-", 63)) {
         return reject(ctx, ctx->args[0], "a member name must have 1 to 63 of a-z, 0-9, and '-'");
     }
+    struct name_rules rules;
+    char name[SR_CERTIFICATE_NAME_BYTES];
+    if (name_rules_read(ctx, &rules, &ctx->err) != SR_OK ||
+        name_rules_apply(&rules, ctx->args[0], name, &ctx->err) != SR_OK) {
+        return command_usage(ctx, "%s", ctx->err.text);
+    }
     if (option_is_set(ctx, "--names-from")) {
-        return create_node_like(ctx, option_text(ctx, "--names-from", ""));
+        return create_node_like(ctx, option_text(ctx, "--names-from", ""),
+                                rules.count > 0 ? name : NULL);
     }
     while ((value = option_at(ctx, "--dns", request.dns_count)) != NULL) {
         if (!consists_of(value, LOWER UPPER DIGITS "-.", 253)) {
@@ -118,7 +175,8 @@ static int create_node(struct command_context *ctx)
         }
         request.dns_names[request.dns_count++] = value;
     }
-    request.dns_names[request.dns_count++] = ctx->args[0];
+    request.dns_names[request.dns_count++] = name;
+    request.common_name = sr_certificate_common_name(ctx->args[0], name);
     while ((value = option_at(ctx, "--ip", request.address_count)) != NULL) {
         request.addresses[request.address_count++] = value;
     }
@@ -177,6 +235,15 @@ static int print_binding(struct command_context *ctx)
     return EXIT_DONE;
 }
 
+static int check_key(struct command_context *ctx)
+{
+    if (sr_certificate_check_key(ctx->args[0], ctx->args[1], &ctx->err) != SR_OK) {
+        return output_failure(ctx->command, EXIT_FAILED, NULL, "%s", ctx->err.text);
+    }
+    output_result(json_pack("{sb}", "matches", true), "the certificate is for this key\n");
+    return EXIT_DONE;
+}
+
 /* Signs the revocation list, after adding the certificate that the argument names, if any. */
 static int write_list(struct command_context *ctx)
 {
@@ -214,12 +281,13 @@ const struct command cert_commands[] = {
                            .max_count = SR_SAN_MAX - 1),
                     OPTION("--ip ADDRESS", "an IP address; repeatable", .max_count = SR_SAN_MAX),
                     OPTION("--names-from FILE",
-                           "use the DNS names and addresses of the member's current certificate"))),
-    COMMAND(
-        "cert create-client", "NAME", create_client,
-        "create DIR/NAME.crt and DIR/NAME.key for a client", "", ca_options,
-        OPTIONS(OPTION("--public-key FILE",
-                       "certify this public key, or that of this certificate, and create no key"))),
+                           "use the DNS names and addresses of the member's current certificate"),
+                    CERTIFICATE_NAME_OPTION, CSR_OPTION)),
+    COMMAND("cert create-client", "NAME", create_client,
+            "create DIR/NAME.crt and DIR/NAME.key for a client", "", ca_options,
+            OPTIONS(OPTION("--public-key FILE", "certify this public key, or that of this "
+                                                "certificate or request, and create no key"),
+                    CSR_OPTION)),
     COMMAND("cert create-key", "NAME", create_key,
             "create DIR/NAME.key and DIR/NAME.pub, without a CA",
             "Run it on the machine of the person who will use the key. `strongroom cluster init` "
@@ -231,9 +299,14 @@ const struct command cert_commands[] = {
             "rejects every certificate with this NAME and a key that is not listed.",
             NULL),
     COMMAND(
+        "cert check-key", "CERTIFICATE KEY", check_key,
+        "check that a certificate is for a private key",
+        "The script from `strongroom cert renew` runs it before it replaces the files of a node.",
+        NULL),
+    COMMAND(
         "cert revoke", "FILE", write_list, "add a certificate to the revocation list DIR/ca.crl",
         "Also adds the earlier certificates FILE.1, FILE.2, and so on, and those in DIR that have "
-        "the same key. To revoke a client without the CA, use `strongroom identity revoke`.",
+        "the same key. To revoke a client without the CA, use `strongroom access identity revoke`.",
         ca_options),
     COMMAND("cert crl", "", write_list, "create the revocation list, or renew it before it expires",
             "", ca_options),

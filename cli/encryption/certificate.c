@@ -18,12 +18,15 @@
 #include <openssl/x509v3.h>
 
 #include "base/check.h"
+#include "base/file.h"
 #include "base/secret.h"
 #include "cli/encryption/public_key.h"
 #include "cli/util/newfile.h"
+#include "proto/certificate/name.h"
 
-#define SERIAL_BYTES   16   /* RFC 5280: a positive number of at most 20 bytes */
-#define BACKDATED_SECS 3600 /* tolerates clock skew */
+#define SERIAL_BYTES          16 /* RFC 5280: a positive number of at most 20 bytes */
+#define COMMON_NAME_BYTES_MAX 64
+#define BACKDATED_SECS        3600 /* tolerates clock skew */
 
 static int crypto_failed(struct sr_err *err, const char *what)
 {
@@ -124,7 +127,10 @@ static int add_names(X509 *certificate, const struct sr_certificate_request *req
     for (size_t i = 0; done && i < request->dns_count; i++) {
         ASN1_IA5STRING *text = ASN1_IA5STRING_new();
         done = text != NULL && ASN1_STRING_set(text, request->dns_names[i], -1) == 1;
-        done = push_name(names, GEN_DNS, text) && done;
+        done =
+            push_name(names, sr_certificate_name_is_uri(request->dns_names[i]) ? GEN_URI : GEN_DNS,
+                      text) &&
+            done;
     }
     for (size_t i = 0; done && i < request->address_count; i++) {
         ASN1_OCTET_STRING *address = a2i_IPADDRESS(request->addresses[i]);
@@ -139,6 +145,7 @@ static int add_names(X509 *certificate, const struct sr_certificate_request *req
     return done ? SR_OK : crypto_failed(err, "subject alternative names");
 }
 
+/* Without an @issuer, the extensions are for a signing request, which has no key identifiers. */
 static int add_extensions(X509 *certificate, X509 *issuer,
                           const struct sr_certificate_request *request, struct sr_err *err)
 {
@@ -151,8 +158,9 @@ static int add_extensions(X509 *certificate, X509 *issuer,
         add_text(certificate, issuer, NID_key_usage,
                  is_ca ? "critical,keyCertSign,cRLSign" : "critical,digitalSignature") &&
         (is_ca || add_text(certificate, issuer, NID_ext_key_usage, purposes)) &&
-        add_text(certificate, issuer, NID_subject_key_identifier, "hash") &&
-        (is_ca || add_text(certificate, issuer, NID_authority_key_identifier, "keyid:always"));
+        (issuer == NULL || add_text(certificate, issuer, NID_subject_key_identifier, "hash")) &&
+        (is_ca || issuer == NULL ||
+         add_text(certificate, issuer, NID_authority_key_identifier, "keyid:always"));
     return done ? add_names(certificate, request, err) : crypto_failed(err, "extensions");
 }
 
@@ -176,8 +184,9 @@ static bool set_subject(X509 *certificate, const char *common_name)
 {
     X509_NAME *subject = X509_NAME_new();
     bool done = subject != NULL &&
-                X509_NAME_add_entry_by_NID(subject, NID_commonName, MBSTRING_UTF8,
-                                           (const unsigned char *)common_name, -1, -1, 0) == 1 &&
+                (common_name[0] == '\0' ||
+                 X509_NAME_add_entry_by_NID(subject, NID_commonName, MBSTRING_UTF8,
+                                            (const unsigned char *)common_name, -1, -1, 0) == 1) &&
                 X509_set_subject_name(certificate, subject) == 1;
     X509_NAME_free(subject);
     return done;
@@ -307,12 +316,21 @@ int sr_certificate_make(const struct sr_certificate_request *request, const char
     return sign_and_write(request, &issuer, certificate_path, key_path, err);
 }
 
+const char *sr_certificate_common_name(const char *member, const char *name)
+{
+    return sr_certificate_name_is_uri(name) || strlen(name) > COMMON_NAME_BYTES_MAX ? member : name;
+}
+
 int sr_certificate_copy_ca(const struct sr_certificate_request *request, const char *path,
                            struct sr_err *err)
 {
     SR_AUTO(issuer_close) struct issuer issuer = {0};
-    SR_TRY(issuer_open(request, &issuer, err));
-    if (X509_check_ca(issuer.certificate) == 0) {
+    if (request->ca_key != NULL) {
+        SR_TRY(issuer_open(request, &issuer, err));
+    } else {
+        issuer.certificate = sr_certificate_read(request->ca_certificate);
+    }
+    if (issuer.certificate == NULL || X509_check_ca(issuer.certificate) == 0) {
         return sr_err_set(err, SR_INVALID, "%s: not a CA certificate", request->ca_certificate);
     }
     if (X509_cmp_current_time(X509_get0_notBefore(issuer.certificate)) >= 0 ||
@@ -321,4 +339,80 @@ int sr_certificate_copy_ca(const struct sr_certificate_request *request, const c
                           request->ca_certificate);
     }
     return write_certificate(issuer.certificate, path, err);
+}
+
+/* ---- Signing requests ---- */
+
+SR_DEFINE_AUTO_PTR(X509_REQ_free, X509_REQ *);
+SR_DEFINE_AUTO_PTR(BIO_free_all, BIO *);
+
+static int read_key(BIO *file, const char *path, EVP_PKEY **ret, struct sr_err *err)
+{
+    *ret = PEM_read_bio_PrivateKey(file, NULL, NULL, (char[]){""}); /* never prompts */
+    return *ret != NULL ? SR_OK : sr_err_set(err, SR_KEY, "%s: not an unencrypted key", path);
+}
+
+/* An existing key is kept, because the policy may bind it, or a certificate may be on its way. */
+static int read_or_create_key(const char *path, EVP_PKEY **ret, struct sr_err *err)
+{
+    SR_AUTO_PTR(BIO_free_all) BIO *bio = BIO_new_file(path, "r");
+    if (bio == NULL && errno != ENOENT) {
+        return sr_err_errno(err, SR_IO, errno, "%s", path);
+    }
+    if (bio != NULL) {
+        return read_key(bio, path, ret, err);
+    }
+    *ret = EVP_EC_gen("P-256");
+    bio = BIO_new(BIO_s_secmem());
+    return *ret != NULL && bio != NULL &&
+                   PEM_write_bio_PKCS8PrivateKey(bio, *ret, NULL, NULL, 0, NULL, NULL) == 1
+               ? write_pem(bio, path, 0600, err)
+               : crypto_failed(err, "key");
+}
+
+int sr_certificate_check_key(const char *certificate_path, const char *key_path, struct sr_err *err)
+{
+    SR_AUTO_PTR(BIO_free_all) BIO *bio = BIO_new_file(key_path, "r");
+    SR_AUTO_PTR(EVP_PKEY_free) EVP_PKEY *key = NULL;
+    if (bio == NULL) {
+        return sr_err_errno(err, SR_IO, errno, "%s", key_path);
+    }
+    SR_TRY(read_key(bio, key_path, &key, err));
+    SR_AUTO_PTR(X509_free) X509 *certificate = sr_certificate_read(certificate_path);
+    return certificate != NULL && X509_check_private_key(certificate, key) == 1
+               ? SR_OK
+               : sr_err_set(err, SR_INVALID, "%s: not a certificate for the key %s",
+                            certificate_path, key_path);
+}
+
+/* Signs a request for the subject and the extensions of @model. */
+static bool sign_request(const X509 *model, EVP_PKEY *key, BIO *out)
+{
+    SR_AUTO_PTR(X509_REQ_free) X509_REQ *request = X509_REQ_new();
+    return request != NULL &&
+           X509_REQ_set_subject_name(request, X509_get_subject_name(model)) == 1 &&
+           X509_REQ_set_pubkey(request, key) == 1 &&
+           X509_REQ_add_extensions(request, X509_get0_extensions(model)) == 1 &&
+           X509_REQ_sign(request, key, issuer_digest(key)) > 0 &&
+           PEM_write_bio_X509_REQ(out, request) == 1;
+}
+
+int sr_certificate_write_request(const struct sr_certificate_request *request,
+                                 const char *request_path, const char *key_path, struct sr_err *err)
+{
+    sr_check(request->dns_count <= SR_SAN_MAX && request->address_count <= SR_SAN_MAX);
+    SR_AUTO_PTR(X509_free) X509 *model = X509_new();
+    SR_AUTO_PTR(BIO_free_all) BIO *pem = BIO_new(BIO_s_mem());
+    SR_AUTO_PTR(EVP_PKEY_free) EVP_PKEY *key = NULL;
+    if (model == NULL || pem == NULL || !set_subject(model, request->common_name)) {
+        return crypto_failed(err, "signing request");
+    }
+    SR_TRY(add_extensions(model, NULL, request, err)); /* first, so that bad names create no key */
+    SR_TRY(read_or_create_key(key_path, &key, err));
+    if (!sign_request(model, key, pem)) {
+        return crypto_failed(err, "signing request");
+    }
+    char *data = NULL;
+    long size = BIO_get_mem_data(pem, &data);
+    return sr_file_replace(request_path, data, (size_t)size, err);
 }

@@ -19,8 +19,11 @@
 #include "base/buf.h"
 #include "base/clock.h"
 #include "base/file.h"
+#include "cli/util/newfile.h"
+#include "proto/certificate/name.h"
+#include "proto/certificate/renewal.h"
+#include "proto/member.h"
 
-#define DUE_S             (INT64_C(30) * 86400)
 #define ISSUED_MAX        4096
 #define CA_FILE_BYTES_MAX (1 << 20)
 #define PATH_BYTES        (PATH_MAX + 32)
@@ -48,16 +51,17 @@ static bool add_name(struct issued *one, const GENERAL_NAME *name)
 {
     int type = 0;
     const ASN1_STRING *value = GENERAL_NAME_get0_value(name, &type);
-    if (type != GEN_DNS && type != GEN_IPADD) {
+    if (type != GEN_DNS && type != GEN_URI && type != GEN_IPADD) {
         return false;
     }
     const unsigned char *data = ASN1_STRING_get0_data(value);
     int size = ASN1_STRING_length(value);
-    if (type == GEN_DNS) {
+    if (type != GEN_IPADD) {
         return one->dns_count < SR_SAN_MAX &&
                snprintf(one->dns_names[one->dns_count++], ISSUED_NAME_BYTES, "%.*s", size, data) ==
                    size &&
-               size < ISSUED_NAME_BYTES;
+               size < ISSUED_NAME_BYTES &&
+               sr_certificate_name_is_uri(one->dns_names[one->dns_count - 1]) == (type == GEN_URI);
     }
     return one->address_count < SR_SAN_MAX && (size == 4 || size == 16) &&
            inet_ntop(size == 4 ? AF_INET : AF_INET6, data, one->addresses[one->address_count++],
@@ -72,9 +76,9 @@ static void read_names(X509 *certificate, struct issued *one)
     int size = at < 0 ? -1
                       : ASN1_STRING_to_UTF8(
                             &text, X509_NAME_ENTRY_get_data(X509_NAME_get_entry(subject, at)));
-    one->has_other_names = size <= 0 ||
-                           snprintf(one->name, sizeof(one->name), "%.64s", text) != size ||
-                           X509_NAME_entry_count(subject) != 1;
+    one->has_other_names =
+        size > 0 && snprintf(one->name, sizeof(one->name), "%.64s", text) != size;
+    one->has_other_subject = size <= 0 || X509_NAME_entry_count(subject) != 1;
     OPENSSL_free(text);
     GENERAL_NAMES *names = X509_get_ext_d2i(certificate, NID_subject_alt_name, NULL, NULL);
     for (int i = 0; i < sk_GENERAL_NAME_num(names); i++) {
@@ -156,7 +160,7 @@ static int describe(struct issued *one, struct sr_err *err)
         one->expires_s = seconds_of(X509_get0_notAfter(certificate));
         int64_t left_s = one->expires_s - (int64_t)(sr_clock_wall_ms() / 1000);
         int64_t lifetime_s = one->expires_s - seconds_of(X509_get0_notBefore(certificate));
-        one->is_due = left_s < DUE_S && left_s < lifetime_s / 4;
+        one->is_due = left_s < sr_certificate_notice_s(lifetime_s);
         read_names(certificate, one);
     }
     X509_free(ca);
@@ -187,11 +191,22 @@ void issued_glob(const char *prefix, const char *pattern, glob_t *ret)
     (void)glob((const char *)text.data, 0, NULL, ret);
 }
 
+static const char *first_component(const char *dir, const char *path)
+{
+    return path + strlen(dir) + strspn(path + strlen(dir), "/");
+}
+
 /* The directory of a removed or unfinished node has a dot in its name, unlike a member. */
 static bool is_of_member(const char *dir, const char *path)
 {
-    const char *name = path + strlen(dir) + strspn(path + strlen(dir), "/");
+    const char *name = first_component(dir, path);
     return name[strcspn(name, "./")] == '/';
+}
+
+static void set_member(const char *dir, struct issued *one)
+{
+    const char *name = one->is_on_node ? first_component(dir, one->path) : "";
+    snprintf(one->member, sizeof(one->member), "%.*s", (int)strcspn(name, "/"), name);
 }
 
 int issued_find(const char *dir, struct issued **ret, size_t *ret_count, struct sr_err *err)
@@ -217,6 +232,7 @@ int issued_find(const char *dir, struct issued **ret, size_t *ret_count, struct 
                 one->is_for_monitoring = places[k].is_for_monitoring;
                 snprintf(one->path, sizeof(one->path), "%s", found.gl_pathv[i]);
                 snprintf(one->ca_dir, sizeof(one->ca_dir), "%s%s", dir, places[k].ca_dir);
+                set_member(dir, one);
                 status = describe(one, err);
             }
         }
@@ -224,6 +240,17 @@ int issued_find(const char *dir, struct issued **ret, size_t *ret_count, struct 
     }
     SR_TRY(status);
     return *ret_count == 0 ? sr_err_set(err, SR_NOT_FOUND, "%s: no certificates", dir) : SR_OK;
+}
+
+json_t *issued_read_release(const char *dir, const char **ret_name, const char **ret_namespace)
+{
+    json_t *options = json_load_file(SR_PATH(dir, ISSUED_OPTIONS_FILE), 0, NULL);
+    if (json_unpack(options, "{ss ss}", "name", ret_name, "namespace", ret_namespace) != 0 ||
+        !sr_is_name(*ret_name) || !sr_is_name(*ret_namespace)) {
+        json_decref(options);
+        return NULL;
+    }
+    return options;
 }
 
 /* ---- Renewing ---- */
@@ -252,7 +279,7 @@ int issued_check(const struct issued *one, const char *ca_key, struct sr_err *er
     struct renewal renewal;
     SR_AUTO(issuer_close) struct issuer issuer = {0};
     prepare(one, ca_key, &renewal);
-    if (one->kind == SR_CERTIFICATE_CA || one->has_other_names) {
+    if (one->kind == SR_CERTIFICATE_CA || one->has_other_names || one->has_other_subject) {
         return sr_err_set(err, SR_INVALID, "%s: %s", one->path,
                           one->kind == SR_CERTIFICATE_CA
                               ? "a CA is replaced instead; see docs/operations/change-ca.md"
@@ -265,7 +292,8 @@ int issued_check(const struct issued *one, const char *ca_key, struct sr_err *er
             one->path);
     }
     if (access(renewal.request.ca_key, R_OK) != 0) {
-        return sr_err_errno(err, SR_INVALID, errno, "the CA's key %s", renewal.request.ca_key);
+        return sr_err_errno(err, SR_INVALID, errno, "without --csr, it needs the CA's key %s",
+                            renewal.request.ca_key);
     }
     SR_TRY(issuer_open(&renewal.request, &issuer, err));
     if (seconds_of(X509_get0_notAfter(issuer.certificate)) <=
@@ -331,4 +359,47 @@ int issued_renew(struct issued *one, const char *ca_key, unsigned days, struct s
     }
     one->expires_s = (int64_t)(sr_clock_wall_ms() / 1000) + (int64_t)days * 86400;
     return sr_file_sync_parent(one->path, err);
+}
+
+/* ---- Signing requests ---- */
+
+int issued_check_request(const struct issued *one, struct sr_err *err)
+{
+    const char *reason = one->kind == SR_CERTIFICATE_CA ? "a CA is replaced instead"
+                         : one->has_other_names ? "has names that this command cannot request"
+                         : one->is_revoked      ? "revoked, and a request would keep its key"
+                                                : NULL;
+    return reason == NULL ? SR_OK : sr_err_set(err, SR_INVALID, "%s: %s", one->path, reason);
+}
+
+/* Unlike keep_old, this makes no link, because the new certificate may be written in place. */
+static int copy_old(const char *path, struct sr_err *err)
+{
+    SR_AUTO(sr_buf_close) struct sr_buf content = {0};
+    SR_TRY(sr_file_read(path, CA_FILE_BYTES_MAX, &content, err));
+    int status = SR_EXISTS;
+    for (unsigned number = 1; status == SR_EXISTS; number++) {
+        char old[PATH_BYTES];
+        snprintf(old, sizeof(old), "%s.%u", path, number);
+        status = sr_newfile_write(old, 0644, content.data, content.size, err);
+    }
+    return status;
+}
+
+int issued_request(const struct issued *one, char ret_path[PATH_MAX], struct sr_err *err)
+{
+    struct renewal renewal;
+    char key[PATH_BYTES];
+    int stem = (int)(strlen(one->path) - strlen(".crt"));
+    prepare(one, NULL, &renewal);
+    snprintf(key, sizeof(key), "%.*s.key", stem, one->path);
+    snprintf(ret_path, PATH_MAX, "%.*s.csr", stem, one->path);
+    if (!one->is_on_node && access(key, F_OK) != 0) {
+        return sr_err_set(err, SR_NOT_FOUND, "%s: missing", key);
+    }
+    SR_TRY(sr_certificate_write_request(&renewal.request, ret_path, key, err));
+    if (one->is_on_node && one->is_foreign) {
+        SR_TRY(copy_ca(one, renewal.ca_certificate, err));
+    }
+    return copy_old(one->path, err);
 }

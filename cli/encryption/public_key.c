@@ -23,16 +23,22 @@ int public_key_read(const char *path, EVP_PKEY **ret, struct sr_err *err)
     X509_PUBKEY *bare = certificate == NULL && BIO_seek(file, 0) == 0
                             ? PEM_read_bio_X509_PUBKEY(file, NULL, NULL, NULL)
                             : NULL;
+    X509_REQ *request = certificate == NULL && bare == NULL && BIO_seek(file, 0) == 0
+                            ? PEM_read_bio_X509_REQ(file, NULL, NULL, NULL)
+                            : NULL;
     *ret = certificate != NULL ? X509_get_pubkey(certificate)
+           : request != NULL   ? X509_REQ_get_pubkey(request)
            : bare != NULL      ? X509_PUBKEY_get(bare)
                                : NULL;
+    X509_REQ_free(request);
     X509_PUBKEY_free(bare);
     X509_free(certificate);
     BIO_free(file);
     ERR_clear_error();
     return *ret != NULL
                ? SR_OK
-               : sr_err_set(err, SR_INVALID, "%s: neither a public key nor a certificate", path);
+               : sr_err_set(err, SR_INVALID,
+                            "%s: neither a public key nor a certificate or its request", path);
 }
 
 int public_key_binding(const char *name, const char *path, char ret[BINDING_CHARS],

@@ -5,12 +5,15 @@
  */
 #include <inttypes.h>
 #include <string.h>
+#include <unistd.h>
 
 #include "base/clock.h"
 #include "base/file.h"
 #include "base/rfc3339.h"
 #include "cli/core/command.h"
 #include "cli/encryption/issued.h"
+#include "cli/encryption/issuing.h"
+#include "node/config/config.h"
 #include "proto/member.h"
 
 #define SCRIPT     "renew.sh"
@@ -97,7 +100,8 @@ static const char script_head[] =
     "mv new/node.key new/node.crt .; sync .'\n"
     "send() {\n"
     "    case $selected in '  ' | *\" $1 \"*) ;; *) return ;; esac\n"
-    "    if test -r \"$1/tls/node.key\" &&\n"
+    "    # With an unsigned request, the node would lose its key, and fail at its next start.\n"
+    "    if strongroom cert check-key \"$1/tls/node.crt\" \"$1/tls/node.key\" >/dev/null &&\n"
     "        tar -c -f - -C \"$1/tls\" node.key node.crt -C ../../operator ca.crt |\n"
     "        ssh \"root@$2\" \"name=$1; $remote\"; then\n"
     "        echo \"$1: installed\"\n"
@@ -107,14 +111,26 @@ static const char script_head[] =
     "    fi\n"
     "}\n";
 
-/* `cluster init` lists the node's name, its host, and then the service name. NULL: there is none.
- */
-static const char *host_of(const struct issued *one)
+/* With a bare name, `cluster init` lists that, the host, and then the service name. Another CA may
+ * use any order, so the host then comes from the node's configuration. False: there is none. */
+static bool find_host(const char *dir, const struct issued *one, char ret[ISSUED_NAME_BYTES])
 {
-    const char *host = one->address_count > 0 ? one->addresses[0]
-                       : one->dns_count > 1   ? one->dns_names[1]
-                                              : "";
-    return sr_is_name(one->name) && *host != 0 && host[strspn(host, HOST_CHARS)] == 0 ? host : NULL;
+    ret[0] = '\0';
+    if (one->dns_count > 0 && strcmp(one->dns_names[0], one->member) == 0) {
+        snprintf(ret, ISSUED_NAME_BYTES, "%s",
+                 one->address_count > 0 ? one->addresses[0]
+                 : one->dns_count > 1   ? one->dns_names[1]
+                                        : "");
+    } else {
+        SR_AUTO_PTR(sr_config_free) struct sr_config *config = NULL;
+        const char *node = SR_PATH(dir, one->member);
+        if (sr_config_load_with_policy(SR_PATH(node, "strongroom.yaml"),
+                                       SR_PATH(node, "policy.yaml"), &config,
+                                       &(struct sr_err){0}) == SR_OK) {
+            (void)sr_split_address(sr_config_self(config)->peer_address, ret);
+        }
+    }
+    return sr_is_name(one->member) && *ret != 0 && ret[strspn(ret, HOST_CHARS)] == 0;
 }
 
 /* Writes the script if there are nodes, and prints what remains to be done. */
@@ -124,11 +140,12 @@ static int write_script(const struct inventory *inventory, struct sr_err *err)
     sr_buf_append_text(&script, script_head);
     for (const struct issued *one = inventory->items; one < inventory->items + inventory->count;
          one++) {
-        if (one->is_on_node && host_of(one) == NULL) {
+        char host[ISSUED_NAME_BYTES];
+        if (one->is_on_node && !find_host(inventory->dir, one, host)) {
             output_warning("%s names no host: copy it to its node yourself", one->path);
         } else if (one->is_on_node && !one->is_revoked && !one->is_foreign) {
             char line[3 * ISSUED_NAME_BYTES];
-            snprintf(line, sizeof(line), "send %s %s\n", one->name, host_of(one));
+            snprintf(line, sizeof(line), "send %s %s\n", one->member, host);
             sr_buf_append_text(&script, line);
         }
     }
@@ -146,13 +163,60 @@ static int write_script(const struct inventory *inventory, struct sr_err *err)
     return SR_OK;
 }
 
+/* Prints how the new certificates reach the nodes. */
+static int conclude(const struct inventory *inventory, struct sr_err *err)
+{
+    const char *name = NULL;
+    const char *namespace = NULL;
+    json_t *release = issued_read_release(inventory->dir, &name, &namespace);
+    if (release == NULL) {
+        return write_script(inventory, err);
+    }
+    json_decref(release);
+    output_result(NULL,
+                  "# Give each new client certificate to its holder, whose key stays the same.\n"
+                  "# For the pods, run:\n"
+                  "strongroom cluster secrets %s | kubectl apply --server-side -f -\n",
+                  inventory->dir);
+    return SR_OK;
+}
+
 /* ---- renew ---- */
+
+static bool has_name(const struct issued *one, const char *name)
+{
+    return strcmp(one->name, name) == 0 || (one->is_on_node && strcmp(one->member, name) == 0);
+}
+
+/* `cluster init` creates the CA for monitoring even with --csr. */
+static bool gets_request(const struct command_context *ctx, const struct issued *one)
+{
+    return option_is_set(ctx, "--csr") &&
+           !(one->is_for_monitoring && access(SR_PATH(one->ca_dir, "ca.key"), F_OK) == 0);
+}
+
+static int write_request(struct issued *one, struct sr_err *err)
+{
+    char path[PATH_MAX];
+    int status = issued_request(one, path, err);
+    if (status == SR_NOT_FOUND) {
+        output_warning(
+            "skipped %s; the holder of its key runs `strongroom cert create-client --csr`",
+            one->path);
+        return SR_OK;
+    }
+    SR_TRY(status);
+    one->is_foreign = false; /* the script must include it */
+    output_result(json_pack("{ss ss}", "request", path, "certificate", one->path),
+                  "have %s signed, and replace %s\n", path, one->path);
+    return SR_OK;
+}
 
 /* Without names, a revoked certificate stays revoked, and one from elsewhere is not endorsed. */
 static bool is_selected(const struct command_context *ctx, const struct issued *one)
 {
     for (int i = 0; i < ctx->arg_count; i++) {
-        if (strcmp(ctx->args[i], one->name) == 0) {
+        if (has_name(one, ctx->args[i])) {
             return true;
         }
     }
@@ -169,7 +233,7 @@ static int check_selection(struct command_context *ctx, const struct inventory *
 {
     for (int k = 0; k < ctx->arg_count; k++) {
         size_t i = 0;
-        while (i < inventory->count && strcmp(inventory->items[i].name, ctx->args[k]) != 0) {
+        while (i < inventory->count && !has_name(&inventory->items[i], ctx->args[k])) {
             i++;
         }
         if (i == inventory->count) {
@@ -180,7 +244,8 @@ static int check_selection(struct command_context *ctx, const struct inventory *
     for (size_t i = 0; i < inventory->count; i++) {
         const struct issued *one = &inventory->items[i];
         if (is_selected(ctx, one)) {
-            SR_TRY(issued_check(one, ca_key_for(ctx, one), &ctx->err));
+            SR_TRY(gets_request(ctx, one) ? issued_check_request(one, &ctx->err)
+                                          : issued_check(one, ca_key_for(ctx, one), &ctx->err));
         }
     }
     return SR_OK;
@@ -190,7 +255,9 @@ static int renew_selection(struct command_context *ctx, struct inventory *invent
 {
     unsigned days = (unsigned)option_number(ctx, "--days", LEAF_DAYS);
     for (struct issued *one = inventory->items; one < inventory->items + inventory->count; one++) {
-        if (is_selected(ctx, one)) {
+        if (is_selected(ctx, one) && gets_request(ctx, one)) {
+            SR_TRY(write_request(one, &ctx->err));
+        } else if (is_selected(ctx, one)) {
             SR_TRY(issued_renew(one, ca_key_for(ctx, one), days, &ctx->err));
             one->is_revoked = one->is_foreign = false;
             output_result(json_pack("{ss}", "renewed", one->path), "renewed  %s\n", one->path);
@@ -205,7 +272,7 @@ static int renew_selection(struct command_context *ctx, struct inventory *invent
                                : "name it to renew it");
         }
     }
-    return write_script(inventory, &ctx->err);
+    return conclude(inventory, &ctx->err);
 }
 
 static int list_or_renew(struct command_context *ctx, bool renews, struct inventory *inventory,
@@ -240,6 +307,9 @@ static int run_list(struct command_context *ctx)
 
 static int run_renew(struct command_context *ctx)
 {
+    if (option_is_set(ctx, "--csr") && option_is_set(ctx, "--ca-key")) {
+        return command_usage(ctx, "--csr excludes --ca-key");
+    }
     return run_on_inventory(ctx, true);
 }
 
@@ -249,18 +319,20 @@ static const struct command_option dir_options[] = {
     {0}};
 
 const struct command renew_commands[] = {
-    COMMAND(
-        "cert list", "", run_list, "list the certificates in a directory, with their expiry",
-        "It reads only files, so it does not show what `strongroom identity revoke` has revoked. A "
-        "certificate is partly revoked if one from before its renewal is still valid.",
-        dir_options),
+    COMMAND("cert list", "", run_list, "list the certificates in a directory, with their expiry",
+            "It reads only files, so it does not show what `strongroom access identity revoke` has "
+            "revoked. A "
+            "certificate is partly revoked if one from before its renewal is still valid.",
+            dir_options),
     COMMAND("cert renew", "[NAME]...", run_renew, "reissue certificates before they expire",
             "Replaces the named certificates, or all but those that are revoked or "
             "from another CA. Each keeps its names. A node gets a new key, and a client keeps its "
             "own, which need not be in DIR. The old certificate stays valid, and is kept "
             "as FILE.1, FILE.2, and so on. Writes DIR/" SCRIPT ", which installs the certificates "
-            "of the nodes through SSH. Needs no running cluster.",
+            "of the nodes through SSH. Needs no running cluster. With --csr, nodes keep their keys "
+            "too, and you replace each certificate before you run the script.",
             dir_options,
             OPTIONS(OPTION("--days N", "validity (default: 825)", .min = 1, .max = 36500),
-                    OPTION("--ca-key FILE", "the private key of the CA, if it is kept elsewhere"))),
+                    OPTION("--ca-key FILE", "the private key of the CA, if it is kept elsewhere"),
+                    CSR_OPTION)),
     {0}};

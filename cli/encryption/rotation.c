@@ -292,7 +292,7 @@ const struct command rotation_commands[] = {
             "backup\tThe cluster encrypts and signs its backups with a new secret.",
             REMOTE_OPTIONS),
     COMMAND("key rewrap", "[MEMBER]...", rewrap_keys, "switch to a new master key",
-            "For a key file, use `strongroom node rotate-key` instead.\n"
+            "For a key file, use `strongroom key rotate-master` instead.\n"
             "Switches to the master key on the first line of the node's key source. Keep the old "
             "key on the second line until this has succeeded. The default timeout is 70 seconds, "
             "because a master key command runs twice and may take 30.",

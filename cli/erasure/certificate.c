@@ -2,6 +2,8 @@
  *
  * Implements `strongroom erase certificate`, which prints the response of Review.DescribeErasure.
  * Clients have chosen the names and the reasons, so they are escaped, and cannot forge a line.
+ *
+ * In docs/erasure-path.md, which follows an erasure through all folders, this is part of step 8.
  */
 #include "cli/erasure/certificate.h"
 

@@ -6,6 +6,8 @@
  * A user with only the rule `erase` may not call Erasure.Status, which is about all subjects. So
  * the commands rely on Erasure.Query, and add the key holders only for callers that may see them.
  * See docs/operations/erasure.md.
+ *
+ * In docs/erasure-path.md, which follows an erasure through all folders, this is part of step 1.
  */
 #include "cli/erasure/erase.h"
 
@@ -543,6 +545,19 @@ static int erase_listed(struct command_context *ctx, struct erase *erase, const 
     return check_omitted(erase, &list, code);
 }
 
+/* Reports that a hold has rejected the request. From feature level 2 on, that is recorded all the
+ * same, which the error does not state. */
+static int fail_held(struct erase *erase)
+{
+    int code = sr_remote_fail(erase->remote, &erase->err);
+    const Strongroom__V1__ErasureQueryResponse *found = query(erase, erase->subject);
+    if (found != NULL && erase_is_undecided(found->record)) {
+        output_warning("the request is recorded, and suspended: after the release, a second person "
+                       "must run `strongroom erase approve`");
+    }
+    return code;
+}
+
 static int erase_subject(struct command_context *ctx, struct erase *erase)
 {
     SR_AUTO(erase_list_close) struct erase_list list = {0};
@@ -561,6 +576,10 @@ static int erase_subject(struct command_context *ctx, struct erase *erase)
             erase->remote, method_of(erase), REMOTE_CHANGE, &request.base, NULL, &erase->err);
     if (response == NULL && sr_remote_error(erase->remote) == SR_API_ERASURE_PENDING) {
         return await_request(erase);
+    }
+    if (response == NULL && sr_remote_error(erase->remote) == SR_API_SUBJECT_HELD &&
+        method_of(erase) == SR_METHOD_ERASURE_ERASE) {
+        return fail_held(erase);
     }
     if (response != NULL && !erase->cancels && erase_is_in_steps(response)) {
         output_result(NULL, "the subject is large, so its records are deleted in steps\n");

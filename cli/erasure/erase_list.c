@@ -219,7 +219,11 @@ static void finish(struct item *item, const void *response, enum sr_api_error er
         return;
     }
     if (response == NULL && error == SR_API_SUBJECT_HELD) {
-        omit(item, "is under a legal hold", &item->pass->list->blocked);
+        omit(item,
+             item->pass->method == SR_METHOD_ERASURE_ERASE
+                 ? "is under a legal hold: `strongroom pending list` shows the suspended requests"
+                 : "is under a legal hold",
+             &item->pass->list->blocked);
         return;
     }
     if (response == NULL && error == SR_API_SUBJECT_CHANGED &&

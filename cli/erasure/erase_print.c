@@ -234,7 +234,7 @@ static json_t *print_superseded(const Strongroom__V1__ReadableBackup *backup)
                   "  target %-12s the backups of the superseded cluster %016" PRIx64 ", until %s\n",
                   backup->target, backup->cluster_id,
                   backup->expires_ms != 0 ? sr_rfc3339_text(backup->expires_ms, date)
-                                          : "`strongroom backup discard` lets them expire");
+                                          : "`strongroom takeover discard` lets them expire");
     return json_pack("{ss ss so sI}", "target", backup->target, "type", "superseded", "cluster",
                      sr_json_id(backup->cluster_id), "expires_ms", (json_int_t)backup->expires_ms);
 }

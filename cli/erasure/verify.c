@@ -3,6 +3,8 @@
  * Implements `strongroom erase verify`, which checks a certificate without a cluster
  * (docs/formats/erasure-certificate.md). It prints only what the signature covers. The other fields
  * of the file are for people, and anyone could have edited them.
+ *
+ * In docs/erasure-path.md, which follows an erasure through all folders, this is part of step 8.
  */
 #include <inttypes.h>
 #include <string.h>

@@ -12,6 +12,7 @@
  */
 #include "cli/history/revert_writer.h"
 
+#include "cli/rpc/hints.h"
 #include "cli/util/progress.h"
 #include "proto/blob.h"
 #include "proto/limits.h"
@@ -57,7 +58,7 @@ int revert_fail(const struct revert_writer *writer)
     char hint[400];
     (void)snprintf(hint, sizeof(hint),
                    "%s. Some records may be reverted; the same command continues with the rest",
-                   sr_remote_hint(ctx->result));
+                   hint_for(ctx->result));
     return writer->is_dry_run ? command_fail(ctx)
                               : output_failed_call(ctx->command, ctx->result, hint);
 }

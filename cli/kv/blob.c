@@ -12,6 +12,7 @@
 
 #include "base/json/stream.h"
 #include "cli/kv/records.h"
+#include "cli/rpc/hints.h"
 #include "cli/util/outfile.h"
 #include "cli/util/progress.h"
 #include "proto/limits.h"
@@ -102,9 +103,8 @@ static int commit(struct command_context *ctx, const struct strongroom_txn *txn,
 {
     struct strongroom *client = command_client(ctx);
     if (strongroom_commit(client, txn, &ctx->options, command_result(ctx)) != STRONGROOM_OK) {
-        return can_repeat
-                   ? command_fail(ctx)
-                   : output_failed_call(ctx->command, ctx->result, sr_remote_hint(ctx->result));
+        return can_repeat ? command_fail(ctx)
+                          : output_failed_call(ctx->command, ctx->result, hint_for(ctx->result));
     }
     json_int_t revision = ctx->result->revision;
     output_result(json_pack("{sI}", "revision", revision), "written at revision %lld\n", revision);

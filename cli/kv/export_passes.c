@@ -27,6 +27,7 @@
 #include "cli/kv/export.h"
 #include "cli/kv/records.h"
 #include "cli/kv/subject_set.h"
+#include "cli/rpc/hints.h"
 #include "proto/blob.h"
 #include "proto/history.pb-c.h"
 #include "proto/message.h"
@@ -121,7 +122,7 @@ static int fail(const struct range_export *export)
     if (has_begun && ctx->file != NULL) {
         char hint[320];
         snprintf(hint, sizeof(hint), "%s. Then run the same command with --resume",
-                 sr_remote_hint(result));
+                 hint_for(result));
         return output_failed_call(ctx->command, result, hint);
     }
     return command_fail(ctx);

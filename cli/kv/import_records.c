@@ -162,7 +162,7 @@ static int parse_content(struct pass *pass, const struct sr_json_value *object, 
     }
     SR_TRY(import_field_bytes(object, "value", &pass->value, err));
     /* A later version may export another type of line with a key and a value. "put" is the type of
-     * a record in the output of `changes` and `node export-lost`. */
+     * a record in the output of `changes` and `takeover export-lost`. */
     if (import_field(object, "type") != NULL && !has_type(object, "put")) {
         return sr_err_set(err, SR_INVALID, "this version cannot import a line of this \"type\"");
     }

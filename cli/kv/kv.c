@@ -8,6 +8,7 @@
 
 #include "cli/core/command.h"
 #include "cli/kv/records.h"
+#include "cli/rpc/hints.h"
 #include "cli/util/input.h"
 #include "cli/util/progress.h"
 #include "proto/limits.h"
@@ -88,7 +89,7 @@ static int put_record(struct command_context *ctx)
     return status == SR_OK
                ? put_value(ctx, text_of(&value))
                : output_failure(ctx->command, EXIT_USAGE,
-                                status == SR_LIMIT ? REMOTE_HINT_TOO_LARGE : NULL, "%s", err.text);
+                                status == SR_LIMIT ? HINT_TOO_LARGE : NULL, "%s", err.text);
 }
 
 /* ---- del ---- */

@@ -17,6 +17,7 @@
 #include "base/check.h"
 #include "base/crc32.h"
 #include "base/secret.h"
+#include "cli/rpc/hints.h"
 
 #define BATCH_BYTES_MAX ((size_t)512 * 1024)
 /* A page has values, and the wanted version is usually its first or second. */
@@ -60,7 +61,7 @@ static void handle_result(struct loader *loader, const struct strongroom_result 
         progress_add(&loader->progress, (int64_t)count);
         return;
     }
-    const char *advice = sr_remote_hint(result);
+    const char *advice = hint_for(result);
     if (result->code == STRONGROOM_OUTCOME_UNKNOWN) {
         advice = "check `strongroom status`";
     } else if (loader->options.keeps_existing && has_error(result, SR_API_PERMISSION_DENIED)) {

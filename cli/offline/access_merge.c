@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Implements `strongroom access merge` (decision 0205).
+ * Implements `strongroom takeover merge` (decision 0205).
  *
  * A takeover (a restore, a recovery, or a promotion) replaces a cluster by a new one. If it could
  * not read a backup target, it lacks the changes of access that only this target has, such as a
@@ -157,7 +157,7 @@ static int fetch_rows(struct merge *merge, uint64_t cluster_id, const uint8_t *s
     /* This is a loss and no error, or a forged name could keep the readable holds from being
      * merged. */
     sr_markers_list_loss(&read.markers, merge->target->url, losses_receive, &merge->consent);
-    if (sr_hidden_is_unsupported(read.markers.status)) {
+    if (sr_delete_markers_are_unsupported(read.markers.status)) {
         output_warning("cannot check whether delete markers hide later backups: %s",
                        read.markers.text);
     }
@@ -247,7 +247,7 @@ static int read_remainders(struct merge *merge)
         if (fetch_remainder(merge, &policy, remainder, &err) != SR_OK) {
             return output_failure(merge->ctx->command, EXIT_FAILED,
                                   "try another recovery key, or give up these backups with "
-                                  "`strongroom backup discard`",
+                                  "`strongroom takeover discard`",
                                   "read the backups of cluster %016" PRIx64 ": %s",
                                   remainder->cluster_id, err.text);
         }
@@ -332,8 +332,8 @@ static int list_changes(struct merge *merge)
                            &err) != SR_OK) {
         return output_failure(
             merge->ctx->command, EXIT_FAILED,
-            "use a later version, or give up these backups with `strongroom backup discard`", "%s",
-            err.text);
+            "use a later version, or give up these backups with `strongroom takeover discard`",
+            "%s", err.text);
     }
     resolve_all(merge, &merge->changes.erased_ids, merge_changes_add_erasure);
     merge_changes_add_unresolved(&merge->changes);
@@ -386,7 +386,7 @@ static void add_unverified_signer(const struct remainder *remainder, struct loss
     (void)fflush(stdout); /* the list precedes the warning */
     output_warning("ANYONE WHO CAN WRITE TO THE TARGET COULD HAVE FORGED THE BACKUPS OF CLUSTER "
                    "%016" PRIx64 ". Accept them only if that cluster has reported the fingerprint "
-                   "%s. Otherwise, use `strongroom backup discard`",
+                   "%s. Otherwise, use `strongroom takeover discard`",
                    remainder->cluster_id, remainder->fetched.fingerprint);
 }
 
@@ -596,7 +596,7 @@ static void print_merged(const struct merge *merge, const struct remainder *rema
     }
     if (!merge->is_of_disk) {
         output_result(NULL,
-                      "The records of its remainder stay until `strongroom backup discard "
+                      "The records of its remainder stay until `strongroom takeover discard "
                       "%016" PRIx64 "`.\n",
                       id);
     }
@@ -684,7 +684,7 @@ static const struct command_option merge_options[] = {
 
 const struct command access_merge_commands[] = {
     COMMAND(
-        "access merge", "", merge_access,
+        "takeover merge", "", merge_access,
         "carry over the changes of access that a takeover has missed",
         "Reads the backups of superseded clusters at a target, and repeats their later legal "
         "holds, erasures, revocations, policy, and removals of access in the running cluster. A "
@@ -692,7 +692,7 @@ const struct command access_merge_commands[] = {
         "listed. So is a conflict, which both histories may have changed; it needs your consent. "
         "If the signer of the backups cannot be verified, the command reports that, and "
         "needs your consent even without changes.\n"
-        "The merge ends with a pending action. Until that or `strongroom backup discard` is "
+        "The merge ends with a pending action. Until that or `strongroom takeover discard` is "
         "carried out, erasures and the merged revocations wait. The command is safe to repeat.",
         merge_options, bucket_options, REMOTE_OPTIONS),
     {0}};

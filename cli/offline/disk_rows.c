@@ -2,7 +2,8 @@
  *
  * Reads the control rows (users, legal holds, erasures, and other facts about access) from the data
  * directory of a member whose cluster has been replaced. A change that was made just before that
- * cluster was lost may be in no backup, so `strongroom access merge` gets it here (decision 0211).
+ * cluster was lost may be in no backup, so `strongroom takeover merge` gets it here (decision
+ * 0211).
  *
  * 1. Lock and open the directory in place, without a copy.
  * 2. Check that the running cluster has a higher generation, which means that it has replaced the

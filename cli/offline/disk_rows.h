@@ -5,7 +5,7 @@
  * as a user, a legal hold, or an erasure.
  *
  * A change of access that never reached a backup target or a standby can be on the old disks alone,
- * for example a legal hold that was placed just before the region was lost. `strongroom access
+ * for example a legal hold that was placed just before the region was lost. `strongroom takeover
  * merge` gets it here.
  *
  * The latest changes may be only in the Raft log, so that is applied, in place. Its last entries

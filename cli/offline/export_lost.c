@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Implements `strongroom node export-lost` (decision 0119).
+ * Implements `strongroom takeover export-lost` (decision 0119).
  *
  * In a promotion, the standbys of another region become a new cluster, the successor. It continues
  * the log of the most advanced standby, the source. Standbys can lag, so an old member may have
@@ -261,7 +261,7 @@ static int fetch_successor(struct lost *lost)
         return sr_err_set(
             &lost->err, SR_REJECTED,
             "its successor was not promoted from its cluster: to read its last writes, "
-            "run `strongroom cluster recover --rehearsal` on an isolated machine");
+            "run `strongroom takeover recover --rehearsal` on an isolated machine");
     }
     /* The node's configuration supplies the connection settings, but the call must go to the other
      * members. A login is skipped, because it needs a quorum. */
@@ -392,7 +392,7 @@ static int run_export_lost(struct command_context *ctx)
 }
 
 const struct command export_lost_commands[] = {
-    COMMAND("node export-lost", "", run_export_lost,
+    COMMAND("takeover export-lost", "", run_export_lost,
             "export the writes that a failover has lost, from an old member",
             "Prints the writes and audit entries that this machine's stopped node has and the "
             "promoted cluster lacks, as JSON lines, for a person to review. The last writes may "

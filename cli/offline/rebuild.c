@@ -120,12 +120,12 @@ static void warn_of_lost_changes(const char *path, const struct join_file *slot)
     if (join_file_has_predecessor(slot, cluster_id)) {
         output_warning(
             "it is from before a failover, and may have writes that the cluster lacks: run "
-            "`strongroom node export-lost --data-dir %s` before you delete it",
+            "`strongroom takeover export-lost --data-dir %s` before you delete it",
             path);
     }
     if (cluster_id != 0 && slot->cluster_id != 0 && cluster_id != slot->cluster_id) {
         output_warning("it may have changes of access that were never witnessed: run `strongroom "
-                       "access merge` with `--data-dir %s` before you delete it",
+                       "takeover merge` with `--data-dir %s` before you delete it",
                        path);
     }
 }

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Implements `strongroom cluster recover`, which creates the first member of a new cluster from the
- * remaining data directories of one that has permanently lost its quorum. See
+ * Implements `strongroom takeover recover`, which creates the first member of a new cluster from
+ * the remaining data directories of one that has permanently lost its quorum. See
  * docs/operations/lost-quorum.md.
  *
  *   lock and copy each source ──► print its state ──► apply the log of the most recent one
@@ -364,7 +364,7 @@ static int run_recover(struct command_context *ctx)
 }
 
 const struct command recover_commands[] = {
-    COMMAND("cluster recover", "", run_recover,
+    COMMAND("takeover recover", "", run_recover,
             "create a new cluster from the disks of one that lost its quorum",
             "Creates the first member of a new cluster from the remaining data directories of a "
             "cluster that has permanently lost its quorum. It uses the most recent one, and only "

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Implements `strongroom node rotate-key`, which replaces the master key file of a running node
+ * Implements `strongroom key rotate-master`, which replaces the master key file of a running node
  * (decision 0157):
  *
  *   file: old ──► file: new, old ──► the node rewraps its keyring ──► file: new
@@ -257,7 +257,7 @@ static int run_rotate_key(struct command_context *ctx)
 
 const struct command rotate_key_commands[] = {
     COMMAND(
-        "node rotate-key", "", run_rotate_key, "replace the master key of a running node",
+        "key rotate-master", "", run_rotate_key, "replace the master key of a running node",
         "Generates a master key, makes the node rewrap its keyring with it, and deletes the "
         "old key from encryption.master_key.file. Run it on the node's machine, as the owner "
         "of that file. It needs no certificate. If it is interrupted, the node can still "

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Plans, signs, and announces the takeover of `backup restore` and `cluster recover` (decision
+ * Plans, signs, and announces the takeover of `takeover restore` and `takeover recover` (decision
  * 0200).
  *
  * The new cluster gets its records from the source: the backups or the disks of a cluster that is
@@ -49,18 +49,22 @@ const struct command_option takeover_options[] = {
         .max_count = SR_TAKEOVER_SIGNATURES_MAX - 1),
     OPTION("--distrust CLUSTER",
            "take no changes of access from the backups of this cluster, beyond the state that is "
-           "restored or recovered; review them later with `strongroom access merge`",
+           "restored or recovered; review them later with `strongroom takeover merge`",
            .max_count = SR_DISTRUSTED_MAX),
     ACCEPT_OPTION,
     {0}};
 
 /* ---- Options ---- */
 
+static bool is_same_key(const struct sr_recovery_private *a, const struct sr_recovery_private *b)
+{
+    return memcmp(a->public_half.signing_key, b->public_half.signing_key, SR_SIGNING_BYTES) == 0;
+}
+
 static bool has_key(const struct takeover *takeover, const struct sr_recovery_private *key)
 {
     for (size_t i = 0; i < takeover->reader.trust.key_count; i++) {
-        if (memcmp(takeover->reader.trust.keys[i]->public_half.signing_key,
-                   key->public_half.signing_key, SR_SIGNING_BYTES) == 0) {
+        if (is_same_key(takeover->reader.trust.keys[i], key)) {
             return true;
         }
     }
@@ -90,10 +94,14 @@ int takeover_read_options(struct takeover *takeover, const struct command_contex
     SR_TRY(read_distrusted(takeover, ctx, err));
     if (recovery_key != NULL) {
         takeover->reader.trust.keys[takeover->reader.trust.key_count++] = recovery_key;
+        takeover->reader.trust.is_first_key_implied = true;
     }
     for (size_t i = 0; (path = option_at(ctx, "--takeover-key", i)) != NULL; i++) {
         struct sr_recovery_private *key = NULL;
         SR_TRY(sr_recovery_private_read(path, &key, err));
+        if (recovery_key != NULL && is_same_key(recovery_key, key)) {
+            takeover->reader.trust.is_first_key_implied = false;
+        }
         if (has_key(takeover, key)) { /* a copy of a key is not a second one */
             sr_recovery_private_free(key);
         } else {

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * The steps that `backup restore` and `cluster recover` share (decision 0200). Both replace a
+ * The steps that `takeover restore` and `takeover recover` share (decision 0200). Both replace a
  * cluster that may still exist, so they must stop it, and must never do that by mistake.
  *
  * The new cluster gets its records from the source: the backups or the disks of its parent. Control

@@ -106,7 +106,7 @@ static void add_once(struct losses *losses, uint64_t cluster_id, const char *wha
     char detail[SR_ERR_TEXT_MAX];
     (void)snprintf(detail, sizeof(detail),
                    "if disks were rolled back, add --distrust %016" PRIx64
-                   ", and then run `strongroom access merge`",
+                   ", and then run `strongroom takeover merge`",
                    cluster_id);
     losses_list(losses, SR_LOSS(CONFLICT, detail, what));
 }

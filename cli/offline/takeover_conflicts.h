@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Finds the restrictions, such as a legal hold or a revocation, that `cluster recover` would drop
+ * Finds the restrictions, such as a legal hold or a revocation, that `takeover recover` would drop
  * if its disk and the old cluster's backups were of different histories (decision 0343).
  */
 #ifndef SR_CLI_OFFLINE_TAKEOVER_CONFLICTS_H

@@ -186,7 +186,7 @@ static void read_targets(struct survey *survey)
     progress_clear();
     for (size_t i = 0; i < takeover->reader.target_count; i++) {
         const struct sr_err *markers = &takeover->reader.targets[i]->markers;
-        if (sr_hidden_is_unsupported(markers->status)) {
+        if (sr_delete_markers_are_unsupported(markers->status)) {
             output_warning("cannot check whether delete markers hide later backups: %s",
                            markers->text);
         }

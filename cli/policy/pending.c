@@ -108,7 +108,7 @@ static void print_discard(json_t *object, const Strongroom__V1__PendingDiscard *
     if (hold_count > 0) {
         output_result(NULL,
                       "- including any records there that are under a legal hold (holds: %" PRIu64
-                      "); `strongroom backup discard %016" PRIx64
+                      "); `strongroom takeover discard %016" PRIx64
                       "` lists these losses, and changes nothing without --accept\n",
                       hold_count, discard->cluster_id);
     }
@@ -122,7 +122,7 @@ static void print_merge(json_t *object, const Strongroom__V1__PendingMerge *merg
     if (merge->n_manifest_sha256 > 0) {
         output_result(NULL,
                       "- the wait for the legal holds of cluster %016" PRIx64
-                      ": check with `strongroom access merge` that none is missing\n",
+                      ": check with `strongroom takeover merge` that none is missing\n",
                       merge->cluster_id);
     }
     for (size_t i = 0; i < merge->n_revocations; i++) {

@@ -15,6 +15,7 @@
 #include "base/secret.h"
 #include "base/shell.h"
 #include "cli/login/credential.h"
+#include "cli/rpc/hints.h"
 #include "cli/rpc/node_settings.h"
 #include "cli/util/input.h"
 #include "cli/util/output.h"
@@ -263,120 +264,6 @@ enum sr_api_error sr_remote_error(const struct sr_remote *remote)
     return remote->failure != NULL ? sr_api_error_of_name(remote->failure->reason) : SR_API_NONE;
 }
 
-/* Returns NULL unless the error concerns an identity token. */
-static const char *token_hint(const struct strongroom_result *result)
-{
-    switch (sr_api_error_of_name(result->reason)) {
-    case SR_API_TOKEN_EXPIRED:
-        return "run `strongroom login`, or renew the --token-file";
-    case SR_API_TOKEN_REJECTED:
-    case SR_API_INVALID_TOKEN:
-    case SR_API_TOO_MANY_INVALID_TOKENS:
-        return "the token must match an entry of auth.issuers in the policy: check the options of "
-               "`strongroom login`, or the --token-file";
-    case SR_API_ISSUER_KEY_UNAVAILABLE:
-        return "check that the leader can reach the issuer; until then, use --cert and --key";
-    case SR_API_END_USER_REJECTED:
-    case SR_API_END_USER_REQUIRED:
-        return "pass a current token of the end user with --end-user-token-file, and --purpose";
-    case SR_API_CERTIFICATE_REQUIRED:
-        return "pass an administrator's --cert and --key, and no --token-file";
-    case SR_API_SECOND_PERSON_UNKNOWN:
-        return "have another person confirm with --cert and --key, or list both in "
-               "approval.approvers; an erasure then needs `strongroom erase approve`";
-    case SR_API_NAME_RESERVED:
-        return "use another name, or that account's token";
-    case SR_API_UPGRADE_INCOMPLETE:
-        return "`strongroom status` shows the version of each node";
-    default:
-        return NULL;
-    }
-}
-
-/* Returns the hint for an error about the state of a subject, or NULL. */
-static const char *subject_hint(const struct strongroom_result *result)
-{
-    if (is_error(result, SR_API_SUBJECT_HELD)) {
-        return "`strongroom hold list SUBJECT` shows the cases that must release it first";
-    }
-    if (is_error(result, SR_API_SUBJECT_HIDDEN) || is_error(result, SR_API_RETENTION_HIDDEN) ||
-        is_error(result, SR_API_SUBJECT_NOT_HIDDEN) || is_error(result, SR_API_ERASURE_BEGUN)) {
-        return "`strongroom erase status SUBJECT` shows the state of its erasure";
-    }
-    if (is_error(result, SR_API_SUBJECT_ERASED)) {
-        return "drop the data of the erased person, or give a person who has returned a new ID";
-    }
-    return NULL;
-}
-
-/* The library's own hints are written for programmers. */
-const char *sr_remote_hint(const struct strongroom_result *result)
-{
-    if (token_hint(result) != NULL) {
-        return token_hint(result);
-    }
-    if (is_error(result, SR_API_ROOT_USER_NOT_FOUND)) {
-        return "create it with `strongroom user add root`, then run `strongroom user grant-role "
-               "root root`";
-    }
-    if (is_error(result, SR_API_ROOT_ROLE_NOT_FOUND)) {
-        return "run `strongroom user grant-role root root`";
-    }
-    if (is_error(result, SR_API_USER_EMPTY)) {
-        return "pass --user, or a --cert whose name is that of a user; a new user may still wait "
-               "for a confirmation";
-    }
-    if (is_error(result, SR_API_SECOND_APPROVER)) {
-        return "have a second person confirm with their own certificate, or use "
-               "cluster.confirmed_actions";
-    }
-    if (is_error(result, SR_API_ACTION_NOT_PENDING)) {
-        return "it may have been carried out or canceled, or have expired; see `strongroom pending "
-               "list`";
-    }
-    if (subject_hint(result) != NULL) {
-        return subject_hint(result);
-    }
-    if (is_error(result, SR_API_TOO_MANY_OPS)) {
-        return result->hint;
-    }
-    if (strstr(result->hint, "strongroom blob put") != NULL) {
-        return REMOTE_HINT_TOO_LARGE;
-    }
-    switch (result->code) {
-    case STRONGROOM_CORRUPT:
-    case STRONGROOM_DUPLICATE:
-        return result->hint;
-    case STRONGROOM_OUTCOME_UNKNOWN:
-        return "check whether the change was applied before you repeat it";
-    case STRONGROOM_RESPONSE_LOST:
-        return "do not repeat the change: read the current state";
-    case STRONGROOM_TIMEOUT:
-        return "check with `strongroom status` that there is a leader, or increase --timeout";
-    case STRONGROOM_UNAVAILABLE:
-        return result->grpc_code != 0 ? "check `strongroom status`, and try again"
-                                      : "check that the nodes are running, and the settings that "
-                                        "`strongroom profile show` prints";
-    case STRONGROOM_UNAUTHENTICATED:
-        return "check --user and the password, or the --token-file; `strongroom user unlock` lifts "
-               "a lockout";
-    case STRONGROOM_DENIED:
-        return "use an authorized --user or --cert, or request the permission";
-    case STRONGROOM_NOT_FOUND:
-        return "check the name or ID; a lease may have expired";
-    case STRONGROOM_COMPACTED:
-        return "request a later revision";
-    case STRONGROOM_EXPIRED:
-        return "stop the work that depends on it, and get a new lock or lease";
-    case STRONGROOM_REPLACED:
-        return "the new cluster may lack recent writes: check the records, and run this again";
-    case STRONGROOM_INVALID:
-        return "correct the command; see --help";
-    default:
-        return "fix the cause, and try again; `strongroom status` shows members and alarms";
-    }
-}
-
 int sr_remote_fail(const struct sr_remote *remote, const struct sr_err *err)
 {
     bool is_unknown = remote->code == STRONGROOM_OUTCOME_UNKNOWN;
@@ -391,12 +278,18 @@ int sr_remote_fail(const struct sr_remote *remote, const struct sr_err *err)
                              err->text, remote->failure != NULL ? &cause : NULL);
 }
 
+static bool is_unreachable(const struct strongroom_result *result)
+{
+    return (result->code == STRONGROOM_UNAVAILABLE || result->code == STRONGROOM_TIMEOUT) &&
+           result->grpc_code == 0;
+}
+
 /* Returns whether the call may be retried at the next endpoint. */
 static bool can_try_next(const struct strongroom_result *result, enum sr_remote_use use)
 {
     bool is_unavailable =
         result->code == STRONGROOM_UNAVAILABLE || result->code == STRONGROOM_TIMEOUT;
-    if ((is_unavailable && result->grpc_code == 0) || is_error(result, SR_API_UNHEALTHY) ||
+    if (is_unreachable(result) || is_error(result, SR_API_UNHEALTHY) ||
         is_error(result, SR_API_NOT_FOR_LEARNER) || is_error(result, SR_API_NOT_FROM_STANDBY) ||
         is_error(result, SR_API_STOPPED)) {
         return true;
@@ -459,8 +352,9 @@ struct call {
     struct sr_buf packed;
     enum sr_grpc_code code;
     bool is_transient;
-    bool outcome_unknown; /* at any endpoint */
-    bool needs_voter;     /* a standby has rejected it, and no endpoint gave a final response */
+    bool outcome_unknown;    /* at any endpoint */
+    bool needs_voter;        /* a standby has rejected it, and no endpoint gave a final response */
+    const char *stated_hint; /* for the last endpoint that has responded, or NULL */
 };
 
 /* The caller frees the result. A client is replaced after a failure, because it would back off. */
@@ -491,12 +385,27 @@ static const struct strongroom_result *call_endpoint(struct call *call, const ch
     return result;
 }
 
+/* Returns the hint after an endpoint has failed with @result. @err has the errors of all endpoints
+ * so far. If this one could not be reached, the cause is more likely what an earlier one has
+ * reported: the hint for a revoked certificate must not depend on whether the last node is down. */
+static const char *choose_hint(struct call *call, const struct strongroom_result *result,
+                               const struct sr_err *err)
+{
+    if (!is_unreachable(result)) {
+        return call->stated_hint = hint_for(result);
+    }
+    struct strongroom_result all = *result;
+    all.message = err->text;
+    return call->stated_hint != NULL ? call->stated_hint : hint_for(&all);
+}
+
 static ProtobufCMessage *try_endpoints(struct call *call, struct sr_err *err)
 {
     struct sr_remote *remote = call->remote;
     ProtobufCMessage *message = NULL;
     bool try_next = true;
     err->text[0] = 0;
+    call->stated_hint = NULL;
     for (size_t i = 0; i < remote->endpoint_count && try_next; i++) {
         remote->last_endpoint = remote->endpoints[i];
         const struct strongroom_result *result = call_endpoint(call, remote->last_endpoint);
@@ -514,7 +423,7 @@ static ProtobufCMessage *try_endpoints(struct call *call, struct sr_err *err)
             strongroom_result_free(result);
         } else {
             append_error(err, remote, result);
-            remote->hint = sr_remote_hint(result);
+            remote->hint = choose_hint(call, result, err);
             try_next = can_try_next(result, call->use) && !call->is_transient;
             remote->failure = result;
         }
@@ -582,6 +491,7 @@ ProtobufCMessage *sr_remote_call(struct sr_remote *remote, enum sr_method_id met
     }
     if (message == NULL && call.outcome_unknown) {
         remote->code = STRONGROOM_OUTCOME_UNKNOWN;
+        remote->hint = HINT_OUTCOME_UNKNOWN;
     }
     if (ret_code != NULL) {
         *ret_code = call.code;

@@ -15,8 +15,7 @@
 #include "proto/api_error.h"
 #include "proto/methods.h"
 
-#define SR_ENDPOINTS_MAX      64
-#define REMOTE_HINT_TOO_LARGE "store a large value with `strongroom blob put`"
+#define SR_ENDPOINTS_MAX 64
 
 struct sr_remote {
     const char *command;     /* for messages: "strongroom status" */
@@ -83,7 +82,5 @@ ProtobufCMessage *sr_remote_call(struct sr_remote *remote, enum sr_method_id met
 enum sr_api_error sr_remote_error(const struct sr_remote *remote);
 /* Prints @err with the hint for the last call. Returns the exit code. */
 int sr_remote_fail(const struct sr_remote *remote, const struct sr_err *err);
-/* Returns a static hint for the user after the failure @result. */
-const char *sr_remote_hint(const struct strongroom_result *result);
 
 #endif

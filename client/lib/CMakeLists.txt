@@ -1,11 +1,17 @@
 # libstrongroom. Its files, and what they need of base/ and proto/, are linked into one object in which
 # only strongroom_* is global. That way, even the static library cannot clash with application symbols.
 add_library(strongroom_parts OBJECT
-    api/blob.c api/blob_upload.c api/erasure.c api/index.c
-    net/address.c call.c cancel.c client.c api/cluster.c config.c connection.c
-    net/credentials.c endpoint.c fatal.c keepalive.c api/history.c api/kv.c api/lease.c api/lock.c login.c net/lookup.c loop.c api/operation.c net/pool.c
-    token/fetch.c token/renewal.c token/text.c
-    probe.c api/range.c api/raw.c api/records.c replacement.c request_id.c result.c retry.c routing.c server_error.c api/stream.c api/subject.c net/transport.c api/txn.c api/watch.c)
+    fatal.c
+    net/address.c net/connection.c net/credentials.c net/lookup.c net/poller.c net/pool.c net/transport.c
+    token/fetch.c token/text.c
+    core/bytes.c core/call.c core/caller.c core/client.c core/request_id.c core/result.c core/server_error.c
+    rpc/attempt.c rpc/auth.c rpc/endpoint.c rpc/health.c rpc/retry.c
+    cluster/failover.c cluster/keepalive.c cluster/login.c cluster/probe.c cluster/renewal.c cluster/replacement.c
+    cluster/routing.c cluster/successor.c
+    loop/loop.c
+    api/blob.c api/blob_upload.c api/cancel.c api/cluster.c api/config.c api/entry.c api/erasure.c api/history.c
+    api/index.c api/kv.c api/lease.c api/lock.c api/open.c api/operation.c api/range.c api/raw.c api/records.c
+    api/stream.c api/subject.c api/txn.c api/watch.c)
 set(needed PkgConfig::libnghttp2 PkgConfig::openssl PkgConfig::libprotobuf-c)
 target_link_libraries(strongroom_parts PUBLIC sr_proto ${needed})
 strongroom_use_precompiled(strongroom_parts)

@@ -121,8 +121,8 @@ size_t strongroom_cancel(struct strongroom *client, uint64_t id);
 void strongroom_shutdown(struct strongroom *client);
 /* Shuts down @client (may be NULL), runs the remaining completions on this thread, and frees it.
  * Waits up to half a second to leave the queues of locks whose acquisition was abandoned, and to
- * cancel request IDs. Do not call it from a completion or while other threads use the client.
- * Streams may be closed later. */
+ * cancel request IDs. Do not call it from a completion or while other threads use the client: it
+ * aborts if it detects that. Streams may be closed later. */
 void strongroom_close(struct strongroom *client);
 /* Sets the password for future logins. Without this call, a rejected password is retried only after
  * 30 seconds, with a backoff of up to eight minutes. INVALID: longer than 1,023 bytes. */

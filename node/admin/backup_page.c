@@ -278,8 +278,8 @@ enum scope {
     X(DELETION_WARNING, GAUGE, TARGET, "backup_deletion_warning",                                  \
       "Whether a setting of the target's bucket defeats erasure or pruning.")                      \
     X(REPAIRED, GAUGE, TARGET, "backup_repaired_timestamp_seconds",                                \
-      "Time at which subject keys or an announcement were last found missing or corrupt; 0 if "    \
-      "never.")                                                                                    \
+      "Time at which subject keys, an announcement, or an inherited backup were last found "       \
+      "missing or corrupt; 0 if never.")                                                           \
     X(PROTECTED, GAUGE, TARGET, "backup_protected_until_timestamp_seconds",                        \
       "Time until which locks protect the newest state, with its subject keys; 0 if they do not.") \
     X(LOCK_FAILED, GAUGE, TARGET, "backup_lock_renewal_failed",                                    \

@@ -42,7 +42,7 @@ SR_FINDING_KIND(past_rollback, SR_NOTICE,
                 "see docs/operations/rollback.md before you start, rebuild, or replace a member");
 SR_FINDING_KIND(
     detached, SR_CRITICAL,
-    "run `strongroom cluster promote` to finish the promotion, or add --cancel to end it");
+    "run `strongroom takeover promote` to finish the promotion, or add --cancel to end it");
 SR_FINDING_KIND(takeover_unverified, SR_CRITICAL,
                 "see its log; if another cluster has taken over, stop all nodes of this one");
 SR_FINDING_KIND(member_down, SR_WARNING,
@@ -90,8 +90,9 @@ SR_FINDING_KIND(index_empty, SR_NOTICE,
                 "check its keys and paths; if they are right, create it again with --allow-empty");
 SR_FINDING_KIND(action_pending, SR_NOTICE,
                 "review it with `strongroom pending list`, and confirm or cancel it");
-SR_FINDING_KIND(emergency_access, SR_WARNING,
-                "review it with `strongroom emergency list`, and close it when it is not needed");
+SR_FINDING_KIND(
+    emergency_access, SR_WARNING,
+    "review it with `strongroom access emergency list`, and close it when it is not needed");
 SR_FINDING_KIND(administrator_revoked, SR_WARNING,
                 "replace that administrator in the policy; see docs/operations/revoke.md");
 /* A notice, because procedures such as a rolling restart wait until there is no warning. Nodes do

@@ -31,6 +31,8 @@ struct sr_tls_files sr_port_tls_files(const struct sr_config *config, enum sr_po
     struct sr_tls_files files = sr_tls_files_of(ports[port]);
     if (port == SR_PORT_PEER) {
         files.member = config->name;
+        files.rules = config->peer.certificate_names;
+        files.rule_count = config->peer.certificate_names_count;
     } else if (port == SR_PORT_CLIENT) {
         files.client_urls = sr_config_self(config)->client_urls;
         files.client_url_count = sr_config_self(config)->client_urls_count;

@@ -80,6 +80,9 @@ static json_t *certificates_json(const struct sr_certificates *certificates)
         sr_json_set_text(json, "certificate", expiries[i].kind);
         sr_json_set_integer(json, "days_left", expiries[i].days);
         sr_json_set_bool(json, "needs_renewal", expiries[i].needs_renewal);
+        if (expiries[i].clients.count > 0) {
+            sr_json_set_text(json, "client", expiries[i].clients.name);
+        }
         json_array_append_new(list, json);
     }
     return list;

@@ -13,7 +13,7 @@ strongroom_library(sr_api
         cluster/admin.c cluster/member_changes.c cluster/members.c cluster/members_view.c
         cluster/switchover.c
         encryption/placement.c encryption/rotation.c
-        erasure/erasure.c
+        erasure/erasure.c erasure/pages.c
         failover/failover.c
         history/history.c
         index/index.c
@@ -28,6 +28,6 @@ strongroom_library(sr_api
         review/list_pending.c review/pending_effects.c review/pending_eligibility.c
         review/report.c review/review.c review/search_audit.c
         subject/subject.c
-        watch/interval_tree.c watch/watch.c watch/watch_group.c watch/watch_history.c watch/watch_index.c
+        watch/interval_tree.c watch/watch.c watch/watch_catch_up.c watch/watch_group.c watch/watch_history.c watch/watch_index.c
         watch/watch_live.c watch/watcher.c
     LINK sr_archive sr_backup_policy sr_cluster sr_status sr_etcd sr_failover sr_moved_entries sr_report PkgConfig::libargon2 PkgConfig::libcrypt)

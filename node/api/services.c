@@ -141,9 +141,17 @@ const struct sr_policy *sr_api_policy(struct sr_api *api)
     return api_policy(api);
 }
 
+static bool is_known_client(void *arg, const char *identity)
+{
+    struct sr_api *api = arg;
+    return sr_policy_lists_administrator(sr_api_policy(api), identity) ||
+           !api_auth_is_enabled(api) || sr_access_user(api_access(api), identity) != NULL;
+}
+
 struct sr_rpc_handler sr_api_handler(struct sr_api *api)
 {
     struct sr_rpc_handler handler = api_rpc_handler(api);
     handler.is_account_denied = api_is_account_denied;
+    handler.is_known_client = is_known_client;
     return handler;
 }

@@ -19,6 +19,7 @@
 #include "node/cluster/history.h"
 #include "node/cluster/zone_preference.h"
 #include "proto/command.h"
+#include "proto/level.h"
 #include "proto/lineage.h"
 #include "proto/rpc.pb-c.h"
 
@@ -174,24 +175,41 @@ static void reconcile_membership(struct sr_controller *controller, uint64_t now_
 
 /* ---- Disk space ---- */
 
-/* Raises or clears this node's NOSPACE alarm once the disk's state has been the same for two
- * rounds. */
+/* What the cluster knows about the disk of @member. */
+static enum sr_disk_state published_space(const Strongroom__Membership *membership, uint64_t member)
+{
+    const Strongroom__AlarmInfo *alarm =
+        sr_cluster_alarm(membership, member, ETCDSERVERPB__ALARM_TYPE__NOSPACE);
+    if (alarm == NULL) {
+        return SR_SPACE_FOR_PUTS;
+    }
+    return alarm->has_space_for_reads ? SR_SPACE_FOR_READS : SR_SPACE_NONE;
+}
+
+/* Raises, updates, or clears this node's NOSPACE alarm once the disk's state has been the same for
+ * two rounds. */
 static void update_space_alarm(struct sr_controller *controller, uint64_t now_ms,
                                const Strongroom__Membership *membership)
 {
     Strongroom__ClusterChange change = STRONGROOM__CLUSTER_CHANGE__INIT;
     Strongroom__AlarmInfo alarm = STRONGROOM__ALARM_INFO__INIT;
-    bool is_full = env_of(controller)->is_disk_full(env_of(controller)->arg);
+    enum sr_disk_state space = env_of(controller)->space(env_of(controller)->arg);
+    if (space == SR_SPACE_FOR_READS &&
+        sr_cluster_feature_level(membership) < SR_LEVEL_SPACE_FOR_READS) {
+        space = SR_SPACE_NONE; /* an alarm of 0.9.0 cannot express the difference */
+    }
+    bool is_full = space != SR_SPACE_FOR_PUTS;
+    /* A disk that alternates between the two kinds of shortage is still full. */
     bool is_stable = is_full == controller->was_disk_full;
     controller->was_disk_full = is_full;
     if (!is_stable || now_ms < controller->alarm_after_ms ||
         sr_cluster_member(membership, controller->options.self) == NULL ||
-        is_full == sr_cluster_has_alarm(membership, controller->options.self,
-                                        ETCDSERVERPB__ALARM_TYPE__NOSPACE)) {
+        space == published_space(membership, controller->options.self)) {
         return;
     }
     alarm.member_id = controller->options.self;
     alarm.alarm = ETCDSERVERPB__ALARM_TYPE__NOSPACE;
+    alarm.has_space_for_reads = space == SR_SPACE_FOR_READS;
     change.change_case = is_full ? STRONGROOM__CLUSTER_CHANGE__CHANGE_RAISE
                                  : STRONGROOM__CLUSTER_CHANGE__CHANGE_CLEAR;
     if (is_full) {
@@ -204,7 +222,7 @@ static void update_space_alarm(struct sr_controller *controller, uint64_t now_ms
         sr_log(is_full ? SR_LOG_WARN : SR_LOG_INFO, "controller",
                is_full ? "NOSPACE alarm raised: low disk space"
                        : "NOSPACE alarm cleared: disk space available again",
-               "");
+               "audited_reads=%s", space == SR_SPACE_NONE ? "rejected" : "accepted");
     } else { /* if the log is full, the outcome is unknown until there is space */
         controller->alarm_after_ms = now_ms + RETRY_MS;
     }
@@ -248,6 +266,14 @@ static size_t collect_members(const struct sr_controller *controller,
     return count;
 }
 
+static bool is_needed_as_leader(const struct sr_controller *controller)
+{
+    struct sr_member_progress progress[SR_MEMBERS_MAX];
+    uint64_t age_ms = 0;
+    size_t count = env_of(controller)->progress(env_of(controller)->arg, progress, &age_ms);
+    return sr_progress_needs_leader(progress, count) != 0;
+}
+
 static void transfer_leadership(struct sr_controller *controller, uint64_t to, const char *reason)
 {
     sr_log(SR_LOG_INFO, "controller", "requesting leadership transfer",
@@ -260,8 +286,10 @@ static void apply_zone_preference(struct sr_controller *controller, uint64_t now
 {
     struct sr_zone_member members[SR_MEMBERS_MAX];
     size_t count = collect_members(controller, membership, members);
+    /* The leader's zone matters less than a snapshot, which a transfer could make useless. */
+    bool may_transfer = is_leader && !is_needed_as_leader(controller);
     uint64_t to = sr_preference_tick(&controller->preference, now_ms, controller->options.self,
-                                     is_leader, members, count);
+                                     may_transfer, members, count);
     if (controller->quarantined && is_leader) {
         for (size_t i = 0; i < count; i++) {
             if (members[i].voter && members[i].healthy) {

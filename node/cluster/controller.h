@@ -26,6 +26,9 @@
 #include "proto/cluster.pb-c.h"
 #include "storage/state/cluster/cluster.h"
 
+/* What a node has space for: puts and audited reads, only those reads, or neither. */
+enum sr_disk_state { SR_SPACE_FOR_PUTS, SR_SPACE_FOR_READS, SR_SPACE_NONE };
+
 struct sr_controller_env {
     bool (*is_leader)(void *arg);
     /* The feature level in the last hello from @member; 0: none received yet. */
@@ -44,8 +47,7 @@ struct sr_controller_env {
     /* Returns the latest report of each member. */
     size_t (*reports)(void *arg, struct sr_hash_report out[SR_MEMBERS_MAX]);
     void (*move_leader)(void *arg, uint64_t member);
-    /* Whether this node's disk has no space for writes. */
-    bool (*is_disk_full)(void *arg);
+    enum sr_disk_state (*space)(void *arg);
     void *arg;
 };
 

@@ -149,21 +149,27 @@ static void move_leader(void *arg, uint64_t member)
     sr_consensus_move_leader(loop->options.consensus, member);
 }
 
-static bool is_disk_full(void *arg)
+static enum sr_disk_state space(void *arg)
 {
     const struct sr_controller_loop *loop = arg;
     struct sr_consensus_info info;
     sr_consensus_info(loop->options.consensus, &info);
-    return info.log_full || !sr_store_has_space(loop->options.store);
+    if (info.log_full || !sr_store_has_space_for_reads(loop->options.store)) {
+        return SR_SPACE_NONE;
+    }
+    return sr_store_has_space(loop->options.store) ? SR_SPACE_FOR_PUTS : SR_SPACE_FOR_READS;
 }
 
-/* Release the Raft log early while the disk is below its reserve: no compaction would free it. A
- * member that is down then needs a snapshot. Members that are up are given time to catch up. */
+/* Release the Raft log early while the disk is below its reserve, or would be with the space that
+ * puts leave to audited reads: no compaction would free it. A member that is down then needs a
+ * snapshot. Members that are up are given time to catch up. */
 static void trim_log(const struct sr_controller_loop_options *options)
 {
     const struct sr_config *config = options->config;
     int64_t free_bytes = sr_gauge_read(&sr_store_metrics(options->store)->disk_free_bytes);
-    if ((uint64_t)free_bytes < config->storage.disk_reserve_bytes &&
+    int64_t file_bytes = sr_gauge_read(&sr_store_metrics(options->store)->database_bytes);
+    uint64_t for_reads = (uint64_t)(file_bytes + free_bytes) / SR_READS_SPACE_DIVISOR;
+    if ((uint64_t)free_bytes < config->storage.disk_reserve_bytes + for_reads &&
         sr_raftlog_disk_bytes(options->log) > TRIM_SEGMENTS * config->unstable.log_segment_bytes) {
         (void)sr_consensus_truncate_log(options->consensus, sr_store_durable_index(options->store));
     }
@@ -229,7 +235,7 @@ static struct sr_controller_options describe_controller(struct sr_controller_loo
                 .report = report,
                 .reports = reports,
                 .move_leader = move_leader,
-                .is_disk_full = is_disk_full,
+                .space = space,
                 .arg = loop},
     };
     return controller;

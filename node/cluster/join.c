@@ -238,7 +238,7 @@ static uint32_t names_of_sender(const struct sr_bulk *bulk, const Strongroom__Jo
     const Strongroom__Membership *membership = reply->membership;
     uint32_t names = 0;
     for (size_t i = 0; membership != NULL && i < membership->n_members && i < SR_MEMBERS_MAX; i++) {
-        names |= sr_bulk_has_dns_name(bulk, membership->members[i]->name) ? UINT32_C(1) << i : 0;
+        names |= sr_bulk_peer_is_member(bulk, membership->members[i]->name) ? UINT32_C(1) << i : 0;
     }
     return names;
 }

@@ -455,7 +455,7 @@ void sr_join_server_serve(struct sr_join_server *server, struct sr_bulk *bulk)
                               .claimer = acquire_claimer(server),
                               .bulk = bulk,
                               .name = name,
-                              .client.has_name = sr_bulk_has_dns_name(bulk, name),
+                              .client.has_name = sr_bulk_peer_is_member(bulk, name),
                               .deadline_ms = sr_clock_monotonic_ms() + TIMEOUT_MS};
     if (is_join) {
         request.message = envelope->join_request;

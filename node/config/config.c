@@ -17,8 +17,10 @@
 #include "base/alloc.h"
 #include "base/buf.h"
 #include "base/check.h"
+#include "base/dir.h"
 #include "node/config/schema.h"
 #include "node/config/validate.h"
+#include "proto/file_names.h"
 #include "storage/encryption/algorithms.h"
 #include "storage/encryption/archive_key.h"
 #include "storage/oidc/key_set.h"
@@ -119,10 +121,12 @@ static int read_public_keys(struct sr_config_source *source, const char *list, s
 }
 
 /* Loads config->policy from @path, and derives config->backup. */
-static int load_policy(const char *path, struct sr_config *config, struct sr_err *err)
+static int load_policy(const char *path, bool is_literal, struct sr_config *config,
+                       struct sr_err *err)
 {
     SR_AUTO(sr_config_source_close) struct sr_config_source source = {0};
     SR_TRY(sr_config_source_open(&source, path, err));
+    source.is_literal = is_literal;
     SR_TRY(check_misplaced(&source, &sr_policy_schema, err));
     SR_TRY(read_public_keys(&source, "backup.recovery_keys[", err));
     SR_TRY(read_public_keys(&source, "cluster.takeover_keys[", err));
@@ -136,7 +140,7 @@ static int load_policy(const char *path, struct sr_config *config, struct sr_err
 int sr_config_load_policy(const char *path, struct sr_policy *ret, struct sr_err *err)
 {
     struct sr_config config = {0};
-    int status = load_policy(path, &config, err);
+    int status = load_policy(path, false, &config, err);
     sr_free(config.backup);
     *ret = config.policy;
     return status;
@@ -152,8 +156,7 @@ static void derive_defaults(struct sr_config *config)
     config->policy = sr_policy_defaults();
 }
 
-static int fill(const struct sr_config_source *source, const char *policy_path,
-                struct sr_config *config, struct sr_err *err)
+static int fill(const struct sr_config_source *source, struct sr_config *config, struct sr_err *err)
 {
     if (check_misplaced(source, &sr_config_schema, err) != SR_OK ||
         sr_schema_fill(&sr_config_schema, source, config, err) != SR_OK) {
@@ -163,24 +166,61 @@ static int fill(const struct sr_config_source *source, const char *policy_path,
     if (config->admin.listen == NULL) {
         config->admin.listen = sr_strdup("127.0.0.1:2381");
     }
-    SR_TRY(sr_algorithms_check(SR_ALGORITHMS_NODE, err));
-    policy_path = policy_path != NULL ? policy_path : config->cluster.initial_policy;
-    if (policy_path == NULL) {
-        return SR_OK;
-    }
-    SR_TRY(load_policy(policy_path, config, err));
+    return sr_algorithms_check(SR_ALGORITHMS_NODE, err);
+}
+
+/* Loads the initial policy with all rules. One that a release adds to the file belongs here, or
+ * must depend on sr_config_source.is_literal. */
+static int load_policy_for_new_cluster(const struct sr_config_source *source, const char *path,
+                                       struct sr_config *config, struct sr_err *err)
+{
+    SR_TRY(load_policy(path, false, config, err));
     if (sr_policy_check_claims(&config->policy, &(struct sr_policy){0}, err) != SR_OK) {
-        (void)sr_err_prefix(err, "%s", policy_path);
+        (void)sr_err_prefix(err, "%s", path);
         return SR_INVALID;
     }
-    return SR_OK;
+    return sr_config_validate_policy_level(source, config, err);
+}
+
+/* Whether the node has a cluster, or will join one. A repair or a rebuild sets the data aside, and
+ * then leaves only one of the last three files. */
+static bool belongs_to_cluster(const struct sr_config *config)
+{
+    static const char *const names[] = {SR_FILE_FORMAT, SR_FILE_JOINED, SR_FILE_JOIN_TOKEN,
+                                        SR_FILE_REPAIR_REPLY};
+    bool belongs = config->cluster.join != NULL;
+    for (size_t i = 0; !belongs && i < sizeof(names) / sizeof(names[0]); i++) {
+        belongs = sr_dir_may_have(config->data_dir, names[i]);
+    }
+    return belongs;
+}
+
+/* The file may be as old as the cluster, and operators have no reason to maintain it. So a rule
+ * that is newer than 0.9.0 must not stop a node that gets its policy from the cluster. The defaults
+ * cannot replace such a file, because they would admit any client until the node has that policy.
+ */
+static int load_initial_policy(const struct sr_config_source *source, const char *path,
+                               struct sr_config *config, struct sr_err *err)
+{
+    int status = load_policy_for_new_cluster(source, path, config, err);
+    if (status != SR_INVALID || !belongs_to_cluster(config)) {
+        return status;
+    }
+    config->initial_policy_error = sr_strdup(err->text);
+    sr_free(SR_TAKE(config->backup));
+    sr_policy_close(&config->policy);
+    return load_policy(path, true, config, err);
 }
 
 static int load_source(const struct sr_config_source *source, const char *policy_path,
                        struct sr_config **ret, struct sr_err *err)
 {
     SR_AUTO_PTR(sr_config_free) struct sr_config *config = sr_zalloc(sizeof(*config));
-    SR_TRY(fill(source, policy_path, config, err));
+    SR_TRY(fill(source, config, err));
+    policy_path = policy_path != NULL ? policy_path : config->cluster.initial_policy;
+    if (policy_path != NULL) {
+        SR_TRY(load_initial_policy(source, policy_path, config, err));
+    }
     derive_ids(config);
     SR_TRY(sr_config_validate(source, config, err));
     SR_TRY(sr_config_check_algorithms(config->backup, err));
@@ -199,6 +239,7 @@ void sr_config_free(struct sr_config *config)
     if (config != NULL) {
         sr_schema_free(&sr_config_schema, config);
         sr_policy_close(&config->policy);
+        sr_free(config->initial_policy_error);
         sr_free(config->backup);
         sr_free(config);
     }

@@ -25,7 +25,7 @@ struct sr_config_tls {
 };
 
 struct sr_config_member {
-    char *name;   /* [a-z0-9-], at most 63; also the DNS name in its peer certificate */
+    char *name;   /* [a-z0-9-], at most 63; see also peer.certificate_names */
     char *zone;   /* same syntax as name */
     char *region; /* likewise; NULL: none. See sr_config_region */
     bool standby; /* its role at the bootstrap; afterward, the membership has the role */
@@ -84,6 +84,8 @@ struct sr_config {
         struct sr_config_tls tls;
         unsigned threads; /* 0: see sr_config_client_threads */
         unsigned max_connections;
+        char **trusted_proxies; /* networks (base/text/ip_network.h) that send the PROXY protocol */
+        unsigned trusted_proxies_count;
         unsigned request_timeout_ms;
         unsigned drain_timeout_ms;
         unsigned watch_progress_interval_ms;
@@ -96,6 +98,8 @@ struct sr_config {
             char *peer_address;
         } * address_overrides; /* take precedence over the addresses in the membership */
         unsigned address_overrides_count;
+        char **certificate_names; /* rules (proto/certificate/name.h); none: the bare name */
+        unsigned certificate_names_count;
     } peer;
     struct {
         char *listen;
@@ -150,6 +154,9 @@ struct sr_config {
     /* Not from the node's file. The policy is that of cluster.initial_policy, or else the defaults,
      * until the node has replaced it with the cluster's (node/daemon/reload.h). */
     struct sr_policy policy;
+    /* Why cluster.initial_policy must not become a cluster's policy; NULL: it may. Only a node that
+     * starts no cluster loads such a file. */
+    char *initial_policy_error;
     uint64_t policy_version;         /* 0: it is not the cluster's */
     struct sr_config_backup *backup; /* policy.backup with target_access; NULL: no backups */
 };

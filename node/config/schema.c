@@ -9,7 +9,9 @@
 #include <string.h>
 
 #include "base/file.h"
+#include "base/text/ip_network.h"
 #include "proto/budgets.h"
+#include "proto/certificate/name.h"
 #include "proto/confirmation_code.h"
 #include "proto/level.h"
 #include "proto/member.h"
@@ -20,6 +22,11 @@ static const char *address(const char *text)
 {
     return sr_is_address(text) ? NULL
                                : "must be host:port or [address]:port, with a port from 1 to 65535";
+}
+
+static const char *ip_network(const char *text)
+{
+    return sr_ip_network_parse(text, &(struct sr_ip_network){0});
 }
 
 static const char *url(const char *text)
@@ -152,12 +159,14 @@ static const struct sr_config_key config_keys[] = {
     TLS("client.tls", client.tls),
     NUMBER("client.threads", client.threads, 0, 8, 0),
     NUMBER("client.max_connections", client.max_connections, 1, SR_CONNECTIONS_MAX, SR_CONNECTIONS_MAX, RELOAD),
+    LIST("client.trusted_proxies", client.trusted_proxies, OF(ip_network), 0, SR_TRUSTED_PROXIES_MAX, RELOAD),
     DURATION("client.request_timeout", client.request_timeout_ms, 100, 10 * MINUTE, 0, RELOAD), /* see derive_defaults */
     DURATION("client.drain_timeout", client.drain_timeout_ms, 0, 10 * MINUTE, 10 * SECOND, RELOAD),
     DURATION("client.watch_progress_interval", client.watch_progress_interval_ms, 100, DAY, 10 * MINUTE, RELOAD),
 
     TEXT("peer.listen", peer.listen, .check = address, REQUIRED),
     TLS("peer.tls", peer.tls),
+    LIST("peer.certificate_names", peer.certificate_names, OF(sr_certificate_rule_check), 1, SR_CERTIFICATE_RULES_MAX, RELOAD),
     LIST("peer.address_overrides", peer.address_overrides, OF_STRUCT(sr_config_address_override, override_keys), 1, SR_MEMBERS_MAX),
 
     DURATION("raft.election_timeout", raft.election_timeout_ms, 150, MINUTE, SECOND),

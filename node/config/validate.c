@@ -168,16 +168,6 @@ int sr_config_validate(const struct sr_config_source *source, const struct sr_co
         check_standbys(source, config, err) || check_ports(source, config, err)) {
         return SR_INVALID;
     }
-    /* Apply would reject that policy forever, and the cluster would never serve. */
-    unsigned level = sr_policy_level_to_propose(&config->policy);
-    if (level > config->cluster.max_feature_level) {
-        return sr_config_reject(
-            source, err, "cluster.max_feature_level",
-            "cluster.initial_policy needs feature level %u, because it has "
-            "a setting of release 0.10.0, such as auth.issuers, a target on Azure or Cloud "
-            "Storage, or a star in a role or in audit.read_prefixes",
-            level);
-    }
     if (config->unstable.tick_interval_ms * 3 > config->raft.election_timeout_ms) {
         return sr_config_reject(source, err, "unstable.tick_interval",
                                 "%ums is more than a third of raft.election_timeout (%ums)",
@@ -188,6 +178,22 @@ int sr_config_validate(const struct sr_config_source *source, const struct sr_co
     if (rate != 0 && rate < SR_SNAPSHOT_RATE_MIN) {
         return sr_config_reject(source, err, "raft.snapshot_bytes_per_second",
                                 "must be at least %d, or 0 for no limit", SR_SNAPSHOT_RATE_MIN);
+    }
+    return SR_OK;
+}
+
+int sr_config_validate_policy_level(const struct sr_config_source *source,
+                                    const struct sr_config *config, struct sr_err *err)
+{
+    /* Apply would reject that policy forever, and the cluster would never serve. */
+    unsigned level = sr_policy_level_to_propose(&config->policy);
+    if (level > config->cluster.max_feature_level) {
+        return sr_config_reject(
+            source, err, "cluster.max_feature_level",
+            "cluster.initial_policy needs feature level %u, because it has "
+            "a setting of release 0.10.0, such as auth.issuers, a target on Azure or Cloud "
+            "Storage, or a star in a role or in audit.read_prefixes",
+            level);
     }
     return SR_OK;
 }

@@ -12,5 +12,8 @@
  * for the first violated rule. */
 int sr_config_validate(const struct sr_config_source *source, const struct sr_config *config,
                        struct sr_err *err);
+/* SR_INVALID: a new cluster with @config could not apply its initial policy. */
+int sr_config_validate_policy_level(const struct sr_config_source *source,
+                                    const struct sr_config *config, struct sr_err *err);
 
 #endif

@@ -43,7 +43,7 @@ static void compare_with(const struct sr_bulk_options *probe, struct tally *tall
 bool sr_clock_check(const struct sr_config *config)
 {
     static const atomic_bool never;
-    struct sr_tls_files tls = sr_tls_files_of(&config->peer.tls);
+    struct sr_tls_files tls = sr_port_tls_files(config, SR_PORT_PEER);
     struct sr_bulk_options probe = {.purpose = STRONGROOM__HELLO__PURPOSE__PROBE,
                                     .feature_level = config->cluster.max_feature_level,
                                     .connect_ms = CONNECT_MS,

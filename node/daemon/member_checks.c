@@ -28,7 +28,7 @@ static struct sr_bulk *probe(const struct sr_config *config, const struct sr_dat
 {
     static const atomic_bool never;
     address = sr_config_peer_address(config, name, address);
-    struct sr_tls_files tls = sr_tls_files_of(&config->peer.tls);
+    struct sr_tls_files tls = sr_port_tls_files(config, SR_PORT_PEER);
     struct sr_bulk_options options = {.cluster_id = member != 0 ? dir->current_cluster_id : 0,
                                       .self = member != 0 ? dir->member_id : 0,
                                       .target = member,

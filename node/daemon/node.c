@@ -159,6 +159,8 @@ static int open_client_loops(struct sr_node *node, struct sr_err *err)
         .connections_max = sr_descriptors_for(node->config->client.max_connections),
     };
     SR_TRY_PREFIX(sr_rpc_open(&options, &node->rpc, err), err, "client port");
+    sr_rpc_set_trusted_proxies(node->rpc, node->config->client.trusted_proxies,
+                               node->config->client.trusted_proxies_count);
     return node->config->console.listen != NULL ? open_console_port(node, err) : SR_OK;
 }
 

@@ -3,7 +3,7 @@
  * Implements the running node's part in a takeover, which replaces its cluster by a new one, the
  * successor. The file has two jobs.
  *
- * On a standby, it executes the steps of `strongroom cluster promote` (decision 0138).
+ * On a standby, it executes the steps of `strongroom takeover promote` (decision 0138).
  * node/failover/acceptor.h has the rules, and this file provides the certificates, the disk, and
  * consensus. A standby first detaches, which means that it ignores its leader, so that its log no
  * longer changes. The most advanced one, the source, also reads the backup targets for changes of

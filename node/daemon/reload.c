@@ -15,6 +15,7 @@
 #include "node/daemon/preflight.h"
 #include "node/daemon/systemd.h"
 #include "node/net/descriptors.h"
+#include "proto/certificate/name.h"
 #include "storage/policy/diff.h"
 #include "storage/state/cluster/cluster.h"
 #include "storage/state/policy/policy_state.h"
@@ -107,6 +108,36 @@ static void derive_backup(struct generation *generation)
         config->policy.backup, config->target_access, config->target_access_count);
 }
 
+static bool has_certificate_rule(const struct sr_config *config, const char *member)
+{
+    char name[SR_CERTIFICATE_NAME_BYTES];
+    for (size_t i = 0; i < config->peer.certificate_names_count; i++) {
+        if (sr_certificate_rule_expand(config->peer.certificate_names[i], member, name)) {
+            return true;
+        }
+    }
+    return config->peer.certificate_names_count == 0;
+}
+
+/* Each node checks the rules only against its own certificate. Without this check, an operator who
+ * gave each node only its own rule would end the quorum with one `cluster reload`. A rule that is
+ * missing already must not prevent other changes. */
+static int check_members_keep_rules(struct sr_node *node, const struct sr_config *fresh,
+                                    struct sr_err *err)
+{
+    SR_SHARED const Strongroom__Membership *membership = sr_store_membership(node->store);
+    for (size_t i = 0; i < membership->n_members; i++) {
+        const char *member = membership->members[i]->name;
+        if (has_certificate_rule(node->config, member) && !has_certificate_rule(fresh, member)) {
+            return sr_err_set(err, SR_INVALID,
+                              "peer.certificate_names: no rule applies to the member %s; list the "
+                              "rules of all members on each node, or remove that member first",
+                              member);
+        }
+    }
+    return SR_OK;
+}
+
 static int prepare(struct sr_node *node, struct prepared *prepared,
                    struct sr_config_changes *changes, struct sr_err *err)
 {
@@ -127,6 +158,7 @@ static int prepare(struct sr_node *node, struct prepared *prepared,
         return SR_INVALID;
     }
     const struct sr_config *config = &generation->merged.config;
+    SR_TRY(check_members_keep_rules(node, config, err));
     SR_TRY(sr_port_tls_load(config, prepared->bundles, err));
     int status = sr_backup_manager_prepare(node->backups, config, &prepared->backups, err);
     /* No change of the file can add an algorithm that the policy needs. */
@@ -151,6 +183,8 @@ static void configure(struct sr_node *node, struct generation *generation)
     sr_log_set(config->log.level, config->log.format);
     sr_descriptors_raise(config->client.max_connections);
     sr_rpc_set_connections_max(node->rpc, sr_descriptors_for(config->client.max_connections));
+    sr_rpc_set_trusted_proxies(node->rpc, config->client.trusted_proxies,
+                               config->client.trusted_proxies_count);
     sr_rpc_set_request_bytes_max(node->rpc, config->policy.client.max_request_bytes);
     sr_store_set_quota(node->store, config->policy.storage.quota_bytes);
     sr_node_configure_tls(node);

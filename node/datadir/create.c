@@ -184,6 +184,7 @@ int sr_create_begin(struct sr_create *create, struct sr_config *config,
                                  .member_id = sr_random_id(),
                                  .origin = origin_of(config),
                                  .dir = {.lock_fd = -1}};
+    create->origin.from_cluster_id = from.cluster_id;
     char *data_dir = config->data_dir;
     sr_path_join(create->path, dest->work, "new");
     SR_TRY(sr_destination_check(dest, err));

@@ -231,9 +231,9 @@ static int check_not_unfinished(const char *data_dir, const char *operation, con
 
 int sr_destination_check_not_restoring(const char *data_dir, struct sr_err *err)
 {
-    SR_TRY(
-        check_not_unfinished(data_dir, SR_DESTINATION_RESTORING, "restore", "backup restore", err));
-    return check_not_unfinished(data_dir, SR_DESTINATION_RECOVERING, "recovery", "cluster recover",
+    SR_TRY(check_not_unfinished(data_dir, SR_DESTINATION_RESTORING, "restore", "takeover restore",
+                                err));
+    return check_not_unfinished(data_dir, SR_DESTINATION_RECOVERING, "recovery", "takeover recover",
                                 err);
 }
 
@@ -429,28 +429,36 @@ static int note_entry(const struct sr_destination *dest, const char *dir, const 
     return SR_OK;
 }
 
-int sr_destination_move_aside(const struct sr_destination *dest, char ret[PATH_MAX],
-                              struct sr_err *err)
+/* Names the old data by the time, or by the next unused second. A command that is repeated at once
+ * has already replaced its member, and must not fail for a name. */
+static int choose_aside(const struct sr_destination *dest, char ret[PATH_MAX], struct sr_err *err)
 {
     char stamp[32];
     struct tm utc;
     struct stat info;
     time_t now = time(NULL);
+    do {
+        gmtime_r(&now, &utc);
+        strftime(stamp, sizeof(stamp), "%Y%m%dT%H%M%SZ", &utc);
+        if (snprintf(ret, PATH_MAX, dest->is_mount ? "%s/" ASIDE_PREFIX "%s" : "%s.%s", dest->path,
+                     stamp) >= PATH_MAX) {
+            return sr_err_set(err, SR_INVALID, "data_dir: path is too long");
+        }
+        now++;
+    } while (lstat(ret, &info) == 0);
+    return SR_OK;
+}
+
+int sr_destination_move_aside(const struct sr_destination *dest, char ret[PATH_MAX],
+                              struct sr_err *err)
+{
     struct contents contents = {0};
     ret[0] = 0;
     SR_TRY(for_each_entry(dest, dest->path, note_entry, &contents, err));
     if (!contents.has_leaving) {
         return SR_OK;
     }
-    gmtime_r(&now, &utc);
-    strftime(stamp, sizeof(stamp), "%Y%m%dT%H%M%SZ", &utc);
-    if (snprintf(ret, PATH_MAX, dest->is_mount ? "%s/" ASIDE_PREFIX "%s" : "%s.%s", dest->path,
-                 stamp) >= PATH_MAX) {
-        return sr_err_set(err, SR_INVALID, "data_dir: path is too long");
-    }
-    if (lstat(ret, &info) == 0) {
-        return sr_err_set(err, SR_EXISTS, "%s: already exists", ret);
-    }
+    SR_TRY(choose_aside(dest, ret, err));
     if (!dest->is_mount && !contents.has_staying) {
         return rename(dest->path, ret) == 0
                    ? SR_OK

@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * DIR/rewrap, through which `strongroom node rotate-key` makes the running node rewrap its keyring
- * (decision 0157). An empty file is a request. The node removes it after a success, and otherwise
- * replaces it with the reason. All functions block.
+ * DIR/rewrap, through which `strongroom key rotate-master` makes the running node rewrap its
+ * keyring (decision 0157). An empty file is a request. The node removes it after a success, and
+ * otherwise replaces it with the reason. All functions block.
  *
  * To rewrap is to encrypt the node's data keys with a new master key. The request is a file and not
  * an RPC, because an administrator's certificate does not belong on a node. It is explicit, because

@@ -8,11 +8,13 @@
 #include <inttypes.h>
 
 #include "node/encryption/internal.h"
+#include "storage/mvcc/usable_size.h"
 
 /* A restart is not worth less than this many bytes, or this fraction of the file. */
 #define GAIN_BYTES_MIN (INT64_C(4) << 20)
 #define GAIN_DIVISOR   10
-/* How long a request waits for the space of another copy, and then for the restart lock. */
+/* How long a request waits for the space of another copy, and then for the restart lock,
+ * while the work for which it waits makes no progress. */
 #define WAIT_MS_MAX (UINT64_C(30) * 60 * 1000)
 /* How long the restart waits for the responses to be sent. */
 #define RESPONSE_WAIT_MS 3000
@@ -41,6 +43,47 @@ static bool is_worth_copying(const struct sr_store *store)
     return is_worth;
 }
 
+/* Returns the progress of the work that delays the request: the size of this node's other copies,
+ * or once its own is complete, of the snapshots that members are receiving. Sets @ret_is_needed if
+ * one of them needs this node as its leader, which has limits of its own. */
+static uint64_t awaited_bytes(const struct sr_rotation *rotation, bool *ret_is_needed)
+{
+    if (!rotation->defragment.was_copied) {
+        return sr_measure_copies(rotation->options.dir->path);
+    }
+    struct sr_member_progress progress[SR_MEMBERS_MAX];
+    uint64_t age_ms = 0;
+    uint64_t bytes = 0;
+    size_t count = sr_consensus_progress(rotation->options.consensus, progress, &age_ms);
+    for (size_t i = 0; i < count; i++) {
+        bytes += progress[i].snapshot_bytes;
+    }
+    *ret_is_needed =
+        age_ms <= SR_PROGRESS_AGE_MS_MAX && sr_progress_needs_leader(progress, count) != 0;
+    return bytes;
+}
+
+/* That work takes time in proportion to the state, so the limit follows it as in decision 0440.
+ * Work that starts again advances only when it passes the earlier attempts. A copy does not grow
+ * while it is verified, so it gets time for that according to its size. */
+static bool has_waited_too_long(struct sr_rotation *rotation)
+{
+    struct sr_defragment_run *run = &rotation->defragment;
+    uint64_t now_ms = sr_clock_monotonic_ms();
+    if (rotation->reencrypt.copy != NULL && !run->was_copied) { /* the second wait begins */
+        run->was_copied = true;
+        run->waiting_ms = run->awaited_bytes = 0;
+    }
+    bool is_needed = false;
+    uint64_t bytes = awaited_bytes(rotation, &is_needed);
+    if (run->waiting_ms == 0 || bytes > run->awaited_bytes || is_needed) {
+        run->waiting_ms = now_ms;
+        run->awaited_bytes = bytes > run->awaited_bytes ? bytes : run->awaited_bytes;
+    }
+    uint64_t verify_ms = run->awaited_bytes / (uint64_t)SR_SNAPSHOT_RATE_MIN * 1000;
+    return now_ms - run->waiting_ms >= WAIT_MS_MAX + verify_ms;
+}
+
 /* SR_OK: the restart may start. SR_AGAIN: call it again in the next round. */
 static int copy_and_lock(struct sr_rotation *rotation, struct sr_err *err)
 {
@@ -51,12 +94,7 @@ static int copy_and_lock(struct sr_rotation *rotation, struct sr_err *err)
     if (rotation->is_reencrypted || (status != SR_OK && status != SR_AGAIN)) {
         return status;
     }
-    bool has_copy = rotation->reencrypt.copy != NULL;
-    if (run->waiting_ms == 0 || (has_copy && !run->was_copied)) {
-        run->waiting_ms = sr_clock_monotonic_ms();
-        run->was_copied = has_copy;
-    }
-    if (sr_clock_monotonic_ms() - run->waiting_ms < WAIT_MS_MAX) {
+    if (!has_waited_too_long(rotation)) {
         return SR_AGAIN;
     }
     (void)sr_reencrypt_discard(&rotation->reencrypt, err); /* the next copy will report an error */

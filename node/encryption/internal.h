@@ -39,12 +39,13 @@ struct sr_rotation {
     uint32_t erased_key_id; /* these two are from before the start, and constant */
     uint64_t erased_ms;
     struct sr_defragment_run {
-        uint64_t number;     /* the last request that it serves; 0: none runs */
-        uint64_t index;      /* that must be flushed before the file is measured */
-        bool was_flushed;    /* and compacted, in the previous round */
-        bool is_copying;     /* the file was measured, and is worth copying */
-        uint64_t waiting_ms; /* since when it waits for space or the lock; 0: not yet */
-        bool was_copied;     /* a copy has been complete */
+        uint64_t number;        /* the last request that it serves; 0: none runs */
+        uint64_t index;         /* that must be flushed before the file is measured */
+        bool was_flushed;       /* and compacted, in the previous round */
+        bool is_copying;        /* the file was measured, and is worth copying */
+        uint64_t waiting_ms;    /* since when it waits without progress; 0: not yet */
+        uint64_t awaited_bytes; /* the furthest that the work for which it waits has come */
+        bool was_copied;        /* a copy has been complete */
     } defragment;
 };
 

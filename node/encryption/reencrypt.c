@@ -34,6 +34,8 @@
 #define TRANSACTION_BYTES ((size_t)1024 * 1024)
 /* The copy holds back compaction and the log, so it runs fast enough to end within this time. */
 #define COPY_SECONDS_MAX (SR_SNAPSHOT_PIN_MS_MAX / 2000)
+/* The catch-up works for at least an eighth of the time, even if the copy did not. */
+#define SLEEP_SHARE_MAX 0.875
 /* The catch-up fails if it has come no closer to the state for this long. */
 #define STALL_NS_MAX (SR_SNAPSHOT_PIN_MS_MAX * MS_NS)
 
@@ -73,6 +75,7 @@ struct copy_job {
     struct sr_rate rate;
     uint64_t total; /* about how many bytes the snapshot has */
     uint64_t done;  /* copied, and read back */
+    uint64_t slept_ns;
     int status;
     struct sr_err *err;
 };
@@ -83,7 +86,10 @@ static bool pace(void *arg, size_t bytes)
     copy_job->done += bytes;
     uint64_t percent = copy_job->done * 50 / (copy_job->total + 1);
     atomic_store(&copy_job->reencrypt->percent, percent < 99 ? (unsigned)percent : 99);
-    return sr_rate_wait(&copy_job->rate, bytes, copy_job->reencrypt->stop);
+    uint64_t before_ns = sr_clock_monotonic_ns();
+    bool proceeds = sr_rate_wait(&copy_job->rate, bytes, copy_job->reencrypt->stop);
+    copy_job->slept_ns += sr_clock_monotonic_ns() - before_ns;
+    return proceeds;
 }
 
 static int copy_chunks(struct copy_job *copy_job, struct sr_snapshot_writer *writer,
@@ -141,13 +147,16 @@ static int copy_snapshot(struct sr_reencrypt *reencrypt, const struct sr_store_o
         .arg = &copy_job,
     };
     uint64_t min_rate = bytes / COPY_SECONDS_MAX;
+    uint64_t started_ns = sr_clock_monotonic_ns();
     sr_rate_init(&copy_job.rate, bytes_per_second > min_rate ? bytes_per_second : min_rate,
-                 sr_clock_monotonic_ns());
+                 started_ns);
     pthread_t thread;
     int number = sr_thread_start(&thread, "sr-reencrypt", copy_main, &copy_job);
     if (number == 0) {
         pthread_join(thread, NULL);
     }
+    double share = (double)copy_job.slept_ns / (double)(sr_clock_monotonic_ns() - started_ns + 1);
+    reencrypt->sleep_share = share < SLEEP_SHARE_MAX ? share : SLEEP_SHARE_MAX;
     sr_rate_close(&copy_job.rate);
     return number == 0 ? copy_job.status : sr_err_errno(err, SR_AGAIN, number, "start a thread");
 }
@@ -196,15 +205,18 @@ struct catch_up {
 };
 
 /* At full speed the copy would take CPU and disk from the clients. So it sleeps while it is over
- * 1.5 times as fast as the state and has worked for more than an eighth of the time. The log is
- * held meanwhile, so it does not sleep once it has taken half as long as a stall may. */
+ * 1.5 times as fast as the state and has slept for a smaller share of its time than the copy of the
+ * snapshot did. With a fixed share, the catch-up could take twice as long as that copy, however
+ * high the operator has set the rate. The log is held meanwhile, so it does not sleep once it has
+ * taken half as long as a stall may. */
 static void throttle(const struct sr_reencrypt *reencrypt, struct catch_up *catch_up)
 {
     uint64_t done = sr_store_applied_index(reencrypt->copy) - catch_up->copy_index;
     uint64_t now_ns = sr_clock_monotonic_ns();
     while (now_ns - catch_up->started_ns < STALL_NS_MAX / 2 &&
            2 * done > 3 * (sr_store_applied_index(reencrypt->store) - catch_up->state_index) &&
-           catch_up->slept_ns < (now_ns - catch_up->started_ns) / 8 * 7 &&
+           (double)catch_up->slept_ns <
+               (double)(now_ns - catch_up->started_ns) * reencrypt->sleep_share &&
            sr_clock_sleep(1, reencrypt->stop)) {
         uint64_t before_ns = now_ns;
         now_ns = sr_clock_monotonic_ns();

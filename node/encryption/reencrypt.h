@@ -27,6 +27,7 @@ struct sr_reencrypt {
     bool may_use_reserve;    /* the next copy frees disk space, so it may use the disk's reserve */
     struct sr_store *copy;   /* NULL: there is none yet */
     uint64_t started_copies; /* how many were granted their disk space */
+    double sleep_share;      /* of its time, the last copy waited this much for its rate: 0 to 1 */
     uint64_t flushed_ns;
     uint64_t ready_ms;   /* monotonic: when the copy first caught up; 0: not yet */
     atomic_uint percent; /* any thread may read it */

@@ -47,6 +47,12 @@ static int check_safe_to_restart(struct sr_rotation *rotation,
     if (sr_removal_is_pending(membership, progress, count)) {
         return sr_rotation_outcome(SR_API_MEMBER_LEAVING, err);
     }
+    const Strongroom__MemberInfo *receiver =
+        sr_cluster_member(membership, sr_progress_needs_leader(progress, count));
+    if (receiver != NULL) { /* a restart would end its transfer, and the hold on the log */
+        return sr_err_set(err, SR_AGAIN, "%s is catching up from a snapshot of this node",
+                          receiver->name);
+    }
     sr_restart_lock_health(membership, progress, count, self, members);
     bool all_healthy = true;
     for (size_t i = 0; i < membership->n_members; i++) {

@@ -147,7 +147,7 @@ static int check_rows(const struct search *search, struct sr_bytes rows, struct 
     if (needed > level_after_promotion(search->options)) {
         return sr_err_set(err, SR_FORMAT,
                           "they need feature level %u, which the standbys had not reached: restore "
-                          "from them, or run `strongroom access merge` after the promotion",
+                          "from them, or run `strongroom takeover merge` after the promotion",
                           needed);
     }
     return SR_OK;
@@ -208,7 +208,7 @@ static void read_targets(struct search *search, const struct sr_reader_parent *p
         }
     }
     for (size_t i = 0; i < reader->target_count; i++) {
-        if (sr_hidden_is_unsupported(reader->targets[i]->markers.status)) {
+        if (sr_delete_markers_are_unsupported(reader->targets[i]->markers.status)) {
             sr_log(SR_LOG_WARN, "failover",
                    "cannot check whether delete markers hide later backups", "reason=\"%s\"",
                    reader->targets[i]->markers.text);

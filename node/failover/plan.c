@@ -454,7 +454,7 @@ static const char *reason_to_wait(const struct plan *plan)
     bool gives_up = plan->run->replaces_source && !is_own &&
                     plan->waited_ms >= (has_source ? ELECTION_WAIT_MS : LEADER_WAIT_MS);
     if (last != NULL && !has_source && !gives_up) {
-        return "the promotion is decided, but its source does not respond. Its log shows whether "
+        return "the promotion is decided, but its source does not respond: its log shows whether "
                "it is still reading the backups. Otherwise start it, or if it is lost, use "
                "--new-source";
     }

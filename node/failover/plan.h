@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Chooses the next step of `strongroom cluster promote`, which makes the standbys of a region a new
- * cluster that continues the log of one of them, the source (decision 0138).
+ * Chooses the next step of `strongroom takeover promote`, which makes the standbys of a region a
+ * new cluster that continues the log of one of them, the source (decision 0138).
  *
  * The caller repeatedly collects the statuses of the members in a survey, and executes the step
  * that the plan returns. The plan does no I/O and reads no clock, so the simulator runs it too. The
@@ -84,7 +84,9 @@ enum sr_failover_action {
 
 struct sr_failover_step {
     enum sr_failover_action action;
-    const char *reason;   /* why the run waits or fails; static */
+    /* Why the run waits or fails; static. A remedy follows after a colon. For a wait, it applies
+     * only if the wait does not end by itself. */
+    const char *reason;
     const char *referent; /* the cluster or region that the reason refers to; NULL: none */
     struct sr_statuses members;
     enum sr_failover_method method;

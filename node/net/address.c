@@ -134,6 +134,7 @@ bool sr_addresses_conflict(const struct sockaddr_storage *a, const struct sockad
 {
     struct sockaddr_in6 one = as_ipv6(a);
     struct sockaddr_in6 other = as_ipv6(b);
+    /* Port 0 lets the kernel choose a free one, so it conflicts with nothing. */
     return one.sin6_port != 0 && one.sin6_port == other.sin6_port &&
            (covers(&one.sin6_addr, &other.sin6_addr) || covers(&other.sin6_addr, &one.sin6_addr));
 }

@@ -2,6 +2,10 @@
  *
  * Implements blocking TLS on a nonblocking socket. When OpenSSL needs the socket to be ready, the
  * call waits in poll, with a short timeout so that it notices promptly when the node stops.
+ *
+ * Each call has one deadline, however many waits it needs. The peer's certificate is validated
+ * again after each record and during each wait, because a transfer can last long enough for it to
+ * be revoked. One thread uses a connection at a time.
  */
 #include "node/net/blocking.h"
 
@@ -91,6 +95,7 @@ static int wait_or_fail(struct sr_blocking *blocking, int done, uint64_t deadlin
     if (what == SSL_ERROR_WANT_READ || what == SSL_ERROR_WANT_WRITE) {
         return wait_for(blocking, what == SSL_ERROR_WANT_READ ? POLLIN : POLLOUT, deadline_ms, err);
     }
+    /* OpenSSL forbids SSL_shutdown after a fatal error. */
     blocking->is_broken = what != SSL_ERROR_ZERO_RETURN;
     if (what == SSL_ERROR_ZERO_RETURN) {
         return sr_err_set(err, SR_NETWORK, "connection closed by the peer");
@@ -168,7 +173,7 @@ static int connect_by_name(struct sr_blocking *blocking, const char *address, ui
     return status;
 }
 
-/* Sets the host name or IP address that the server's certificate must be valid for. */
+/* Sets the member, host name, or IP address that the server's certificate must be valid for. */
 static int expect_server_name(struct sr_blocking *blocking, const struct sr_blocking_target *target,
                               struct sr_err *err)
 {
@@ -179,13 +184,18 @@ static int expect_server_name(struct sr_blocking *blocking, const struct sr_bloc
         sr_check(sr_address_split(target->address, host, port, NULL) == SR_OK);
         name = host;
     }
+    /* OpenSSL would skip the check for an empty name, and accept any subdomain for a leading
+     * dot. */
     if (name[0] == '\0' || name[0] == '.' || strlen(name) >= SR_HOST_TEXT_MAX) {
         return sr_err_set(err, SR_INVALID, "\"%.300s\" is not a DNS name", name);
     }
     memcpy(blocking->server_name, name, strlen(name) + 1);
     unsigned char number[sizeof(struct in6_addr)];
-    if (target->server_name == NULL &&
-        (inet_pton(AF_INET, name, number) == 1 || inet_pton(AF_INET6, name, number) == 1)) {
+    if (target->server_name != NULL) {
+        sr_tls_expect_member(blocking->ssl, blocking->server_name);
+        return SR_OK;
+    }
+    if (inet_pton(AF_INET, name, number) == 1 || inet_pton(AF_INET6, name, number) == 1) {
         sr_check(X509_VERIFY_PARAM_set1_ip_asc(SSL_get0_param(blocking->ssl), name) == 1);
         return SR_OK;
     }
@@ -201,6 +211,8 @@ static int do_handshake(struct sr_blocking *blocking, const struct sr_blocking_t
     SSL_set_connect_state(blocking->ssl);
     SR_TRY(expect_server_name(blocking, target, err));
     for (;;) {
+        /* SSL_get_error looks at this thread's error queue, and wait_or_fail at errno. What an
+         * earlier call has left in either would pass for the cause. */
         errno = 0;
         ERR_clear_error();
         int done = SSL_do_handshake(blocking->ssl);
@@ -284,9 +296,9 @@ int sr_blocking_write(struct sr_blocking *blocking, const void *data, size_t siz
     return SR_OK;
 }
 
-bool sr_blocking_has_dns_name(const struct sr_blocking *blocking, const char *name)
+bool sr_blocking_peer_is_member(const struct sr_blocking *blocking, const char *name)
 {
-    return sr_tls_peer_has_dns_name(blocking->ssl, name);
+    return sr_tls_peer_is_member(blocking->ssl, name);
 }
 
 bool sr_blocking_peer_key(const struct sr_blocking *blocking, uint8_t ret_key[32])

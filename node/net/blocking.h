@@ -22,7 +22,7 @@ struct sr_blocking;
 
 struct sr_blocking_target {
     const char *address; /* host:port; each address of a name is tried */
-    /* The DNS name required in the SAN of the server's certificate. NULL: the host of @address,
+    /* The member that the server's certificate must identify. NULL: the host of @address,
      * whether a name or an IP address. */
     const char *server_name;
 };
@@ -47,8 +47,8 @@ int sr_blocking_write(struct sr_blocking *blocking, const void *data, size_t siz
  * sr_blocking_close may follow. The caller closes @fd. */
 int sr_blocking_relay(struct sr_blocking *blocking, int fd, struct sr_err *err);
 
-/* As sr_stream_peer_has_dns_name and sr_stream_peer_address. */
-bool sr_blocking_has_dns_name(const struct sr_blocking *blocking, const char *name);
+/* As sr_stream_peer_is_member and sr_stream_peer_address. */
+bool sr_blocking_peer_is_member(const struct sr_blocking *blocking, const char *name);
 const char *sr_blocking_address(const struct sr_blocking *blocking);
 /* Gets the SHA-256 of the public key in the peer's certificate, which identifies the peer
  * regardless of the certificate's names. False: it presented no certificate. */

@@ -2,6 +2,10 @@
  *
  * Installs new TLS bundles on the ports when their files change or on reload, and warns before they
  * expire.
+ *
+ * Certificates are often renewed by another program, and all nodes get the new files at about the
+ * same time. Bad files could therefore take down the entire cluster. So a port switches only to
+ * files that pass the checks of tls_faults.c, and otherwise keeps its bundle and reports them.
  */
 #include "node/net/certificates.h"
 
@@ -17,11 +21,10 @@
 #include "base/log.h"
 #include "base/worker.h"
 #include "node/net/tls_revoked.h"
+#include "proto/certificate/renewal.h"
 
 #define POLL_INTERVAL_MS 5000
 #define DAY_S            86400
-#define WARNING_DAYS     30
-#define CRL_WARNING_DAYS 2 /* many CAs issue CRLs that are valid for a week */
 
 struct port {
     struct sr_tls_port *tls;
@@ -35,7 +38,7 @@ struct sr_certificates {
     struct port ports[SR_PORT_COUNT];
     pthread_mutex_t changing; /* held while installing bundles; protects the next two */
     int64_t warned_day;       /* day of the last warnings, counted from 1970 */
-    size_t warned_expired;    /* how many had expired then */
+    size_t warned_level;      /* counts what was due then, and again what had expired */
     struct sr_certificates_owner owner;
     struct sr_worker worker;
 };
@@ -53,20 +56,19 @@ static int64_t days_until(int64_t expires_s)
     return left_s >= 0 ? left_s / DAY_S : -((-left_s + DAY_S - 1) / DAY_S);
 }
 
-/* Automatic renewal usually happens with a third of the lifetime left. */
 static struct sr_certificate_expiry describe_expiry(const char *port, const char *kind,
-                                                    struct sr_tls_validity validity,
-                                                    int64_t warning_days)
+                                                    struct sr_tls_validity validity)
 {
     int64_t lifetime_s = validity.not_after - validity.not_before;
     int64_t left_s = validity.not_after - now_s();
-    return (struct sr_certificate_expiry){
-        port,
-        kind,
-        days_until(validity.not_after),
-        validity.not_after,
-        lifetime_s,
-        left_s < 0 || (left_s < warning_days * DAY_S && left_s < lifetime_s / 4)};
+    int64_t notice_s = strcmp(kind, "crl") == 0 ? sr_crl_notice_s(lifetime_s)
+                                                : sr_certificate_notice_s(lifetime_s);
+    return (struct sr_certificate_expiry){.port = port,
+                                          .kind = kind,
+                                          .days = days_until(validity.not_after),
+                                          .expires_s = validity.not_after,
+                                          .lifetime_s = lifetime_s,
+                                          .needs_renewal = left_s < 0 || left_s < notice_s};
 }
 
 size_t sr_certificates_expiries(const struct sr_certificates *certificates,
@@ -81,35 +83,60 @@ size_t sr_certificates_expiries(const struct sr_certificates *certificates,
         struct sr_tls_expiry expiries = sr_tls_bundle_expiry(bundle);
         sr_tls_bundle_free(bundle);
         const char *name = sr_port_name(i);
-        out[count++] = describe_expiry(name, "own", expiries.own, WARNING_DAYS);
+        out[count++] = describe_expiry(name, "own", expiries.own);
         if (i != SR_PORT_CONSOLE) { /* the client port reports that CA */
-            out[count++] = describe_expiry(name, "ca", expiries.ca, WARNING_DAYS);
+            out[count++] = describe_expiry(name, "ca", expiries.ca);
         }
         if (expiries.crl.not_after != INT64_MAX) {
-            out[count++] = describe_expiry(name, "crl", expiries.crl, CRL_WARNING_DAYS);
+            out[count++] = describe_expiry(name, "crl", expiries.crl);
+        }
+        struct sr_tls_due_clients clients = sr_tls_port_due_clients(certificates->ports[i].tls);
+        if (clients.count > 0) {
+            out[count] = describe_expiry(name, "client", clients.first);
+            out[count++].clients = clients;
         }
     }
     return count;
 }
 
+/* Rounds down, and uses days only from two days on. */
+static void describe_time_left(const struct sr_certificate_expiry *expiry, char *out, size_t size)
+{
+    int64_t left_s = expiry->expires_s - now_s();
+    if (left_s < 0) {
+        (void)snprintf(out, size, "has expired");
+    } else if (expiry->days >= 2) {
+        (void)snprintf(out, size, "expires in %" PRId64 " days", expiry->days);
+    } else if (left_s >= 7200) {
+        (void)snprintf(out, size, "expires in %" PRId64 " hours", left_s / 3600);
+    } else {
+        (void)snprintf(out, size, "expires in %" PRId64 " minutes", left_s / 60);
+    }
+}
+
 bool sr_certificate_warning(const struct sr_certificate_expiry *expiry,
                             char out[SR_CERTIFICATE_WARNING_BYTES])
 {
-    bool is_crl = strcmp(expiry->kind, "crl") == 0;
-    const char *which = is_crl                            ? "revocation list"
+    const char *which = strcmp(expiry->kind, "crl") == 0  ? "revocation list"
                         : strcmp(expiry->kind, "ca") == 0 ? "CA certificate"
                                                           : "certificate";
+    char when[48];
+    char others[48] = "";
     if (!expiry->needs_renewal) {
         return false;
     }
-    if (expiry->days < 0) {
-        (void)snprintf(out, SR_CERTIFICATE_WARNING_BYTES, "the %s of the %s port has expired",
-                       which, expiry->port);
-    } else {
-        (void)snprintf(out, SR_CERTIFICATE_WARNING_BYTES,
-                       "the %s of the %s port expires in %" PRId64 " days", which, expiry->port,
-                       expiry->days);
+    describe_time_left(expiry, when, sizeof(when));
+    if (expiry->clients.count == 0) {
+        (void)snprintf(out, SR_CERTIFICATE_WARNING_BYTES, "the %s of the %s port %s", which,
+                       expiry->port, when);
+        return true;
     }
+    if (expiry->clients.count > 1) {
+        (void)snprintf(others, sizeof(others), "; %zu clients are due", expiry->clients.count);
+    }
+    (void)snprintf(out, SR_CERTIFICATE_WARNING_BYTES,
+                   "the certificate of %.100s, or its CA, %s (%s port%s)", expiry->clients.name,
+                   when, expiry->port, others);
     return true;
 }
 
@@ -118,15 +145,16 @@ static void warn_daily(struct sr_certificates *certificates)
     struct sr_certificate_expiry expiries[SR_CERTIFICATE_EXPIRIES_MAX];
     size_t count = sr_certificates_expiries(certificates, expiries);
     int64_t today = now_s() / DAY_S;
-    size_t expired = 0;
+    size_t level = 0;
     for (size_t i = 0; i < count; i++) {
-        expired += expiries[i].days < 0;
+        level += (size_t)expiries[i].needs_renewal + (expiries[i].days < 0);
     }
-    if (certificates->warned_day == today && certificates->warned_expired == expired) {
+    /* Something that has become due or has expired since the last warning does not wait a day. */
+    if (certificates->warned_day == today && certificates->warned_level >= level) {
         return;
     }
     certificates->warned_day = today;
-    certificates->warned_expired = expired;
+    certificates->warned_level = level;
     char text[SR_CERTIFICATE_WARNING_BYTES];
     for (size_t i = 0; i < count; i++) {
         if (sr_certificate_warning(&expiries[i], text)) {
@@ -142,6 +170,7 @@ static int check_switch(struct sr_tls_port *port, const struct sr_tls_bundle *ol
                         const struct sr_tls_bundle *fresh, bool is_requested, struct sr_err *err)
 {
     SR_TRY(sr_tls_bundle_check_switch(old, fresh, is_requested, err));
+    /* If the certificate in use is revoked too, the new one is no worse. */
     return sr_tls_port_revokes(port, fresh) && !sr_tls_port_revokes(port, old)
                ? sr_err_set(err, SR_REJECTED, "certificate %s: the cluster has revoked it",
                             sr_tls_bundle_files(fresh)->certificate)
@@ -177,6 +206,7 @@ int sr_certificates_replace(struct sr_certificates *certificates,
 {
     int status = SR_OK;
     pthread_mutex_lock(&certificates->changing);
+    /* All ports are checked before any is changed, so a rejected reload changes nothing. */
     for (size_t i = 0; i < SR_PORT_COUNT && status == SR_OK; i++) {
         if (bundles[i] != NULL && certificates->ports[i].tls != NULL) {
             struct sr_tls_bundle *old = sr_tls_port_get(certificates->ports[i].tls);
@@ -208,6 +238,7 @@ static void renew_if_changed(struct sr_certificates *certificates, enum sr_port 
         install_bundle(certificates, which, fresh);
     }
     port->has_rejected = !is_current;
+    /* Rejected files are tried again at each poll, but each reason is logged only once. */
     if (!is_current && strcmp(err.text, port->last_error) != 0) {
         (void)snprintf(port->last_error, sizeof(port->last_error), "%s", err.text);
         sr_log(SR_LOG_WARN, "certificates", "new TLS files rejected; keeping the previous ones",
@@ -255,6 +286,7 @@ void sr_certificates_poll(struct sr_certificates *certificates)
             continue;
         }
         renew_if_changed(certificates, i);
+        /* A fault can end without new files, such as when a certificate becomes valid. */
         if (!port->has_passed) {
             check_in_use(port, i);
         }

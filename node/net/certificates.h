@@ -17,7 +17,7 @@ struct sr_certificates;
 
 /* The console port has a bundle only with console.certificate, and uses only its chain and key. */
 enum sr_port { SR_PORT_CLIENT, SR_PORT_PEER, SR_PORT_ADMIN, SR_PORT_CONSOLE, SR_PORT_COUNT };
-#define SR_CERTIFICATE_EXPIRIES_MAX (3 * SR_PORT_COUNT)
+#define SR_CERTIFICATE_EXPIRIES_MAX (4 * SR_PORT_COUNT)
 
 /* Returns "client", "peer", "admin", or "console". */
 const char *sr_port_name(enum sr_port port);
@@ -55,19 +55,20 @@ bool sr_certificates_are_failing(const struct sr_certificates *certificates);
 
 struct sr_certificate_expiry {
     const char *port;
-    const char *kind;  /* "own", "ca", "crl" */
+    const char *kind;  /* "own", "ca", "crl", "client" */
     int64_t days;      /* full days left; negative: expired */
     int64_t expires_s; /* since 1970 UTC */
     int64_t lifetime_s;
-    bool needs_renewal; /* under 30 days (CRL: 2) and under a quarter of its lifetime left */
+    bool needs_renewal;                /* by the rules of proto/certificate/renewal.h */
+    struct sr_tls_due_clients clients; /* only for the kind "client" */
 };
-/* Gets the expiry times: two entries per port, and one for its revocation lists. Returns their
- * number. Any thread. */
+/* Gets the expiry times: two entries per port, one for its revocation lists, and one if the
+ * certificates of its clients are due. Returns their number. Any thread. */
 size_t sr_certificates_expiries(const struct sr_certificates *certificates,
                                 struct sr_certificate_expiry out[SR_CERTIFICATE_EXPIRIES_MAX]);
 /* Formats a warning such as "the certificate of the client port expires in 12 days". Returns false
  * if no renewal is needed yet. */
-#define SR_CERTIFICATE_WARNING_BYTES 96
+#define SR_CERTIFICATE_WARNING_BYTES 256
 bool sr_certificate_warning(const struct sr_certificate_expiry *expiry,
                             char out[SR_CERTIFICATE_WARNING_BYTES]);
 

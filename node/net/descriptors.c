@@ -2,6 +2,9 @@
  *
  * Divides RLIMIT_NOFILE: SR_DESCRIPTORS_RESERVED descriptors, but at most half, are reserved for
  * the node itself.
+ *
+ * Clients can open any number of connections. Without the reserve, they could take the descriptors
+ * that the node needs for its log, its database, and its peers.
  */
 #include "node/net/descriptors.h"
 

@@ -3,6 +3,11 @@
  * Keeps pending handshakes in a list, oldest first, and counts them per host in a small table. A
  * host's slot comes from a hash with a secret seed, so an attacker cannot target another host's
  * slot.
+ *
+ * Anyone can open connections and never authenticate. If new ones were rejected once the list is
+ * full, that would lock out all clients. So a new connection is always admitted, and evicts
+ * another: one of the host that has the most, preferably one that has sent nothing, and then the
+ * oldest.
  */
 #include "node/net/handshakes.h"
 
@@ -46,6 +51,7 @@ uint16_t sr_host_slot(const struct sockaddr *address)
         struct sockaddr_in6 in6;
         memcpy(&in6, address, sizeof(in6));
         bool is_v4 = IN6_IS_ADDR_V4MAPPED(&in6.sin6_addr);
+        /* One machine can use all addresses of its IPv6 /64, so those count as one host. */
         hash = is_v4 ? hash_of(in6.sin6_addr.s6_addr + 12, 4) : hash_of(in6.sin6_addr.s6_addr, 8);
     }
     return (uint16_t)(hash % SR_HOST_SLOTS);
@@ -104,6 +110,8 @@ struct sr_handshake *sr_handshakes_add(struct sr_handshakes *handshakes,
     struct sr_handshake *victim = NULL;
     if (handshakes->count >= handshakes->slots) {
         victim = choose_victim(handshakes);
+        /* The kernel is queried only about a candidate, which saves a system call for each
+         * connection. Each round marks one, so this ends. */
         while (!victim->has_sent_data && has_sent_data(victim)) {
             victim->has_sent_data = true;
             victim = choose_victim(handshakes);
@@ -118,6 +126,17 @@ struct sr_handshake *sr_handshakes_add(struct sr_handshakes *handshakes,
     handshakes->count++;
     handshakes->held[handshake->host]++;
     return victim;
+}
+
+void sr_handshakes_move(struct sr_handshakes *handshakes, struct sr_handshake *handshake,
+                        uint16_t host)
+{
+    sr_check(host < SR_HOST_SLOTS);
+    if (handshake->is_pending) {
+        handshakes->held[handshake->host]--;
+        handshakes->held[host]++;
+    }
+    handshake->host = host;
 }
 
 void sr_handshakes_remove(struct sr_handshakes *handshakes, struct sr_handshake *handshake)

@@ -51,6 +51,9 @@ uint16_t sr_host_slot_of(int fd);
  * must close, or NULL. */
 struct sr_handshake *sr_handshakes_add(struct sr_handshakes *handshakes,
                                        struct sr_handshake *handshake);
+/* Counts @handshake for @host from now on, which a load balancer has named as its client. */
+void sr_handshakes_move(struct sr_handshakes *handshakes, struct sr_handshake *handshake,
+                        uint16_t host);
 /* Removes @handshake after it has authenticated or closed. Does nothing if already removed. */
 void sr_handshakes_remove(struct sr_handshakes *handshakes, struct sr_handshake *handshake);
 

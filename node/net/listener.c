@@ -48,6 +48,7 @@ static void pause_accepting(struct sr_listener *listener, int errno_value)
         sr_log(SR_LOG_ERROR, "net", "failed to accept connections", "reason=\"%s\"",
                uv_strerror(-errno_value));
     }
+    /* The socket stays readable, so the loop would spin. */
     uv_poll_stop(&listener->poll);
     uv_timer_start(&listener->timer, on_pause_over, PAUSE_MS, 0);
 }
@@ -65,6 +66,7 @@ static void on_readable(uv_poll_t *poll, int status, int events)
     struct sr_listener *listener = poll->data;
     (void)events;
     (void)status; /* accept4 reports the error */
+    /* The callback may close the listener. */
     for (int i = 0; i < ACCEPTS_PER_ITERATION && !uv_is_closing((uv_handle_t *)poll); i++) {
         int fd = accept4(listener->fd, NULL, NULL, SOCK_NONBLOCK | SOCK_CLOEXEC);
         if (fd >= 0) {
@@ -92,6 +94,7 @@ int sr_listen(const char *address_text, int *ret_fd, struct sr_err *err)
         return sr_err_errno(err, SR_NETWORK, errno, "open a socket");
     }
     int on = 1;
+    /* Otherwise a restarted node could not bind while its old connections are in TIME_WAIT. */
     if (setsockopt(fd, SOL_SOCKET, SO_REUSEADDR, &on, sizeof(on)) != 0) {
         return sr_err_errno(err, SR_NETWORK, errno, "set options of %.255s", address_text);
     }
@@ -135,6 +138,7 @@ static void on_handle_closed(uv_handle_t *handle)
 {
     struct sr_listener *listener = handle->data;
     sr_check(listener->handles > 0);
+    /* Both handles are inside the listener, which must last until libuv has released the second. */
     if (--listener->handles > 0) {
         return;
     }

@@ -1,6 +1,9 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
  * Records each loop's heartbeat time and load in its own slot, without locks.
+ *
+ * A process whose event loop hangs still looks alive. Each loop therefore records the time in every
+ * tick, and the watchdog checks that none is too old. A lock here could hang the watchdog too.
  */
 #include "node/net/loop_heartbeat.h"
 
@@ -62,6 +65,7 @@ void sr_loop_heartbeat_stop(void)
         atomic_store(&own->at_ns, 0);
         atomic_store(&own->load, 0);
         own->window_ns = 0;
+        /* This comes last, because another thread can claim the slot at once. */
         atomic_store(&own->thread, 0);
         own = NULL;
     }

@@ -2,6 +2,13 @@
  *
  * Implements the lifecycle of a stream: opening, timeouts, and closing. stream_internal.h has the
  * state diagram.
+ *
+ * The owner is often inside a callback when a stream closes. So closing only changes the state and
+ * closes the handles. on_close and the freeing follow from the loop, once libuv has released both.
+ * The first reason for a close is the one that is reported.
+ *
+ * A stream has one timer, whose meaning follows from its state: a timeout while it connects, shakes
+ * hands, or closes, and a deferred resume or on_drain while it is open.
  */
 #include "node/net/stream.h"
 
@@ -31,6 +38,7 @@ static void free_stream(struct sr_stream *stream)
     sr_buf_close(&stream->cipher);
     sr_buf_close(&stream->in_flight);
     sr_buf_close(&stream->held);
+    sr_free(stream->proxy_header);
     sr_free(stream);
 }
 
@@ -64,6 +72,7 @@ void stream_abort(struct sr_stream *stream, int status, const char *format, ...)
     va_start(args, format);
     vsnprintf(text, sizeof(text), format, args); /* NOLINT: args is set */
     va_end(args);
+    /* A failure while closing is only a consequence, and must not replace the reason. */
     if (stream->state < STREAM_CLOSING) {
         sr_err_set(&stream->reason, status, "%s", text);
     }
@@ -79,6 +88,8 @@ void stream_start_shutdown(struct sr_stream *stream, uint64_t timeout_ms)
     stream->source_left = 0;
     sr_buf_clear(&stream->held); /* not freed: a caller may be reading it right now */
     stream_start_timer(stream, timeout_ms);
+    /* Input is read and dropped until the peer closes. Closing a socket with unread input sends a
+     * reset, which can overtake the last data, such as a TLS alert. */
     if (!stream->is_peer_done) {
         stream_start_reading(stream);
     }
@@ -104,6 +115,7 @@ static void on_timer(uv_timer_t *timer)
         return;
     }
     uint64_t now_ms = uv_now(timer->loop);
+    /* This was the shorter timeout for the first byte, which the client has met. */
     if (stream->state == STREAM_HANDSHAKING && stream->has_sent_data &&
         now_ms < stream->handshake_deadline_ms) {
         stream_start_timer(stream, stream->handshake_deadline_ms - now_ms);
@@ -166,6 +178,7 @@ static struct sr_stream *accept_stream(uv_loop_t *loop, uv_os_sock_t fd, struct 
     int failure = uv_tcp_open(&stream->tcp, fd);
     if (failure != 0) {
         close(fd);
+        /* The caller gets no stream, so it must not get on_close either. */
         stream->is_silent = true;
         stream_close_handles(stream);
         sr_err_set(err, SR_NETWORK, "register a socket: %s", uv_strerror(failure));
@@ -210,6 +223,7 @@ struct sr_stream *sr_stream_accept_plaintext(uv_loop_t *loop, uv_os_sock_t fd,
 static void on_connected(uv_connect_t *request, int status)
 {
     struct sr_stream *stream = request->data;
+    /* libuv also calls this for a stream that was closed meanwhile. */
     if (stream->state != STREAM_CONNECTING) {
         return;
     }
@@ -276,6 +290,7 @@ void sr_stream_resume(struct sr_stream *stream)
     }
     stream->is_paused = false;
     if (stream->state == STREAM_OPEN && !stream->is_broken) {
+        /* Held input is delivered from the loop. The caller may itself be inside on_data. */
         stream->is_resume_due = true;
         stream_start_timer(stream, 0);
     }
@@ -299,6 +314,8 @@ void sr_stream_close(struct sr_stream *stream, bool abort)
 struct sr_blocking *sr_stream_detach(struct sr_stream *stream, const atomic_bool *stop)
 {
     sr_check(stop != NULL);
+    /* Bytes in any of these buffers would be lost, because the thread gets only the socket and the
+     * TLS state. */
     bool is_quiet = stream->state == STREAM_OPEN && !stream->is_broken && !stream->is_writing &&
                     !stream->is_tls_failed && stream->source_left == 0 && stream->held.size == 0 &&
                     stream->plain.size == 0 && stream->cipher.size == 0;

@@ -39,6 +39,9 @@ struct sr_stream_events {
     /* @reason->status: SR_OK for a clean close by either side, SR_NETWORK, SR_REJECTED (TLS; the
      * text names the failed check), SR_TIMEOUT (handshake). The stream is freed on return. */
     void (*on_close)(void *arg, struct sr_stream *stream, const struct sr_err *reason);
+    /* Only with SR_PROXY_REQUIRED, before the handshake: the load balancer has named its @client,
+     * which is now the peer's address. */
+    void (*on_proxied)(void *arg, const struct sockaddr *client);
 };
 
 /* Takes ownership of the connected socket @fd, and performs the server's TLS handshake. A client
@@ -54,9 +57,19 @@ struct sr_stream *sr_stream_accept_plaintext(uv_loop_t *loop, uv_os_sock_t fd,
                                              const struct sr_stream_events *events, void *arg,
                                              struct sr_err *err);
 
+/* What an accepted stream does about a PROXY header (proxy/proxy_header.h). */
+enum sr_proxy_rule {
+    SR_PROXY_UNEXPECTED, /* the default: a header fails the handshake, like any other garbage */
+    SR_PROXY_REJECTED,   /* it closes the stream, with a reason that names the missing setting */
+    SR_PROXY_SKIPPED,    /* it is optional, and its addresses are ignored */
+    SR_PROXY_REQUIRED,   /* the peer is a trusted load balancer */
+};
+/* Call this directly after accepting @stream, before the loop runs again. */
+void sr_stream_set_proxy_rule(struct sr_stream *stream, enum sr_proxy_rule rule);
+
 struct sr_stream_target {
     const struct sockaddr *address;
-    const char *server_name; /* DNS name required in the SAN of the server's certificate */
+    const char *server_name; /* the member that the server's certificate must identify */
 };
 
 /* Connects to @target (copied), and performs the client's TLS handshake. The server's certificate
@@ -102,9 +115,14 @@ const char *sr_stream_peer_name(const struct sr_stream *stream);
 bool sr_stream_is_anonymous(const struct sr_stream *stream);
 /* Whether @protocol was negotiated by ALPN (RFC 7301). */
 bool sr_stream_has_alpn(const struct sr_stream *stream, const char *protocol);
-/* Whether the SAN of the peer's certificate has the DNS name @name, ignoring case. Wildcards do not
- * match. */
-bool sr_stream_peer_has_dns_name(const struct sr_stream *stream, const char *name);
+/* Whether the peer's certificate is due for renewal (proto/certificate/renewal.h), and since when.
+ */
+enum sr_renewal { SR_RENEWAL_NOT_DUE, SR_RENEWAL_BECAME_DUE, SR_RENEWAL_DUE_AT_HANDSHAKE };
+enum sr_renewal sr_stream_peer_renewal(const struct sr_stream *stream);
+/* Records the use of the peer's certificate, if it has one, for sr_tls_port_due_clients. */
+void sr_stream_note_client(const struct sr_stream *stream);
+/* Whether the peer's certificate identifies the member @name (proto/certificate/name.h). */
+bool sr_stream_peer_is_member(const struct sr_stream *stream, const char *name);
 /* Gets the key fingerprint (proto/identity.h) of the peer's certificate. False: there is none. */
 bool sr_stream_peer_key(const struct sr_stream *stream, uint8_t ret_key[32]);
 /* Returns the serial number of the peer's certificate, big-endian. Valid for the life of the
@@ -112,7 +130,8 @@ bool sr_stream_peer_key(const struct sr_stream *stream, uint8_t ret_key[32]);
 struct sr_bytes sr_stream_peer_serial(const struct sr_stream *stream);
 /* Returns the revocation ID (tls_revoked.h) of the peer's certificate; 0: there is none. */
 uint64_t sr_stream_peer_revocation_id(const struct sr_stream *stream);
-/* Returns the peer's address for logs, such as "127.0.0.1:4711". */
+/* Returns the peer's address for logs and audit entries, such as "127.0.0.1:4711". Behind a trusted
+ * load balancer, it is that of the client. */
 const char *sr_stream_peer_address(const struct sr_stream *stream);
 /* The host name in the TLS handshake (SNI), or NULL. Valid as long as @stream. */
 const char *sr_stream_server_name(const struct sr_stream *stream);

@@ -79,6 +79,8 @@ struct sr_stream {
     size_t source_left;
     uint64_t submitted_bytes;       /* to libuv, sent or not */
     uint64_t handshake_deadline_ms; /* of a server's handshake, by the loop's clock */
+    enum sr_proxy_rule proxy_rule;  /* SR_PROXY_UNEXPECTED once the time for a header has passed */
+    struct sr_proxy_header *proxy_header; /* while it is arriving */
     struct sr_err reason;
     char server_name[SR_HOST_TEXT_MAX];
     char peer_name[SR_ACTOR_BYTES_MAX + 1];
@@ -95,6 +97,10 @@ void stream_start_shutdown(struct sr_stream *stream, uint64_t timeout_ms);
 /* Enters CLOSED immediately. stream->reason must be set. */
 void stream_close_handles(struct sr_stream *stream);
 void stream_start_timer(struct sr_stream *stream, uint64_t timeout_ms);
+
+/* proxy/stream_proxy.c */
+/* Consumes what @input has of a PROXY header. Returns whether to process the rest. */
+bool stream_read_proxy_header(struct sr_stream *stream, struct sr_bytes *input);
 
 /* stream_read.c */
 void stream_start_reading(struct sr_stream *stream);

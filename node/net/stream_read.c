@@ -6,6 +6,10 @@
  *
  * All streams of a thread share the two buffers. Between reads, a stream holds only a partial
  * record, inside OpenSSL.
+ *
+ * stream->source points into a shared buffer only during a read callback. If the owner pauses
+ * before all of it is consumed, the rest is copied to stream->held, and is delivered before the
+ * socket is read again. Any callback can close the stream, so its state is checked after each.
  */
 #include <openssl/err.h>
 
@@ -25,6 +29,7 @@ void stream_reject(struct sr_stream *stream, const struct sr_err *reason)
         return;
     }
     stream->reason = *reason;
+    /* A rejected peer gets the TLS alert, but none of the queued data. */
     sr_buf_clear(&stream->plain);
     stream_start_shutdown(stream, STREAM_REJECT_TIMEOUT_MS);
 }
@@ -85,6 +90,7 @@ static bool read_step(struct sr_stream *stream)
             break;
         }
         filled += got;
+        /* Another call could only report that it needs more input. */
         if (stream->source_left == 0 && SSL_pending(stream->ssl) == 0) {
             failure = SSL_ERROR_WANT_READ;
             break;
@@ -95,6 +101,7 @@ static bool read_step(struct sr_stream *stream)
     bool is_end = failure == SSL_ERROR_ZERO_RETURN;
     int status =
         failure == SSL_ERROR_NONE || is_end ? SR_OK : stream_tls_failure(stream, failure, &err);
+    /* The records before an error or the end are valid, and are delivered first. */
     if (filled > 0) {
         stream->events.on_data(stream->arg, stream, shared_plain, filled);
     }
@@ -132,6 +139,8 @@ void stream_process(struct sr_stream *stream)
     if (stream->state == STREAM_HANDSHAKING && !handshake_step(stream)) {
         return;
     }
+    /* This closes the stream if the certificate is revoked, before any more of its data is
+     * delivered. */
     (void)sr_stream_tls_status(stream);
     while (stream->state == STREAM_OPEN && !stream->is_paused && read_step(stream)) {
     }
@@ -166,6 +175,8 @@ static void end_of_input(struct sr_stream *stream, int failure)
         close_cleanly(stream);
         return;
     }
+    /* Anyone on the path can end a TCP connection. Only close_notify shows that nothing was cut
+     * off. */
     const char *what = failure == UV_EOF ? "the peer disconnected" : uv_strerror(failure);
     stream_abort(stream, SR_NETWORK, "%s %s", what,
                  is_open ? "without a TLS close" : "during the TLS handshake");
@@ -178,12 +189,15 @@ static void on_read(uv_stream_t *tcp, ssize_t got, const uv_buf_t *buffer)
         end_of_input(stream, (int)got);
         return;
     }
-    stream->has_sent_data = true;
-    if (stream->state == STREAM_CLOSING) {
+    /* libuv reports an empty read if the socket turns out to have nothing. A header does not count
+     * as data either, or a load balancer would give an idle client the longer timeout. */
+    struct sr_bytes input = {(const uint8_t *)buffer->base, (size_t)got};
+    if (got == 0 || stream->state == STREAM_CLOSING || !stream_read_proxy_header(stream, &input)) {
         return;
     }
-    stream->source = (const uint8_t *)buffer->base;
-    stream->source_left = (size_t)got;
+    stream->has_sent_data = true;
+    stream->source = input.data;
+    stream->source_left = input.size;
     stream_process(stream);
     if (stream->state == STREAM_OPEN && stream->source_left > 0) {
         sr_buf_append(&stream->held, stream->source, stream->source_left);

@@ -2,6 +2,9 @@
  *
  * Manages a stream's SSL object: its I/O, its errors, and the peer's identity. OpenSSL never
  * accesses the socket; its BIO reads from stream->source and writes to stream->cipher.
+ *
+ * The name that this file reads from a certificate becomes the client's identity, for permissions
+ * and in the audit log. So a name that is ambiguous in any way is not guessed at, but left empty.
  */
 #include <openssl/bio.h>
 #include <openssl/err.h>
@@ -36,6 +39,8 @@ static int bio_write(BIO *bio, const char *data, size_t size, size_t *ret_size)
 {
     struct sr_stream *stream = BIO_get_data(bio);
     BIO_clear_retry_flags(bio);
+    /* This never blocks, so no write of OpenSSL must ever be repeated. Owners limit what they
+     * queue. */
     sr_buf_append(&stream->cipher, data, size);
     *ret_size = size;
     return 1;
@@ -76,7 +81,7 @@ SSL *stream_ssl_new(struct sr_stream *stream)
         return ssl;
     }
     SSL_set_connect_state(ssl);
-    sr_tls_expect(ssl, stream->server_name);
+    sr_tls_expect_member(ssl, stream->server_name);
     return ssl;
 }
 
@@ -130,6 +135,7 @@ void sr_tls_read_identity(const X509 *certificate, char out[SR_ACTOR_BYTES_MAX +
     out[0] = '\0';
     const X509_NAME *subject = X509_get_subject_name(certificate);
     int first = X509_NAME_get_index_by_NID(subject, NID_commonName, -1);
+    /* With two common names, the CA may have checked one while we would use the other. */
     if (first >= 0 && X509_NAME_get_index_by_NID(subject, NID_commonName, first) < 0) {
         unsigned char *text = NULL;
         int length = ASN1_STRING_to_UTF8(
@@ -152,6 +158,8 @@ int stream_tls_verify(struct sr_stream *stream, struct sr_err *err)
         sr_tls_read_identity(SSL_get0_peer_certificate(stream->ssl), stream->peer_name);
         stream->validation.is_revoked_administrator =
             sr_tls_peer_is_revoked_administrator(stream->ssl);
+        stream->validation.validity = sr_tls_peer_validity(stream->ssl);
+        stream->validation.was_due = sr_tls_is_due(stream->validation.validity);
     }
     return SR_OK;
 }
@@ -185,9 +193,24 @@ bool sr_stream_has_alpn(const struct sr_stream *stream, const char *protocol)
     return sr_tls_has_alpn(stream->ssl, protocol);
 }
 
-bool sr_stream_peer_has_dns_name(const struct sr_stream *stream, const char *name)
+enum sr_renewal sr_stream_peer_renewal(const struct sr_stream *stream)
 {
-    return sr_tls_peer_has_dns_name(stream->ssl, name);
+    if (stream->peer_name[0] == '\0' || !sr_tls_is_due(stream->validation.validity)) {
+        return SR_RENEWAL_NOT_DUE;
+    }
+    return stream->validation.was_due ? SR_RENEWAL_DUE_AT_HANDSHAKE : SR_RENEWAL_BECAME_DUE;
+}
+
+void sr_stream_note_client(const struct sr_stream *stream)
+{
+    if (stream->peer_name[0] != '\0') {
+        sr_tls_port_note_client(stream->tls->port, stream->peer_name, stream->validation.validity);
+    }
+}
+
+bool sr_stream_peer_is_member(const struct sr_stream *stream, const char *name)
+{
+    return sr_tls_peer_is_member(stream->ssl, name);
 }
 
 bool sr_stream_peer_key(const struct sr_stream *stream, uint8_t ret_key[32])

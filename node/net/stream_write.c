@@ -30,6 +30,8 @@ static void empty_buf(struct sr_buf *buf)
 /* Handles a failed write. If the stream is reading, waits briefly for the cause. */
 static void writing_failed(struct sr_stream *stream, int failure)
 {
+    /* A peer that has rejected us has usually sent an alert before it closed. That explains more
+     * than the failed write, but only a stream that is reading can still get it. */
     if (stream->state == STREAM_CLOSING || stream->is_paused) {
         stream_abort(stream, SR_NETWORK, "write: %s", uv_strerror(failure));
         return;
@@ -117,6 +119,7 @@ static void on_written(uv_write_t *request, int status)
 static void send_later(struct sr_stream *stream, size_t sent)
 {
     sr_check(!stream->is_writing && stream->in_flight.size == 0);
+    /* libuv keeps a pointer to these bytes, so OpenSSL must append to another buffer meanwhile. */
     struct sr_buf spare = stream->in_flight;
     stream->in_flight = stream->cipher;
     stream->cipher = spare;
@@ -175,6 +178,7 @@ static void on_shut(uv_shutdown_t *request, int status)
 {
     struct sr_stream *stream = request->data;
     stream->is_shut_done = true;
+    /* Otherwise the stream waits for the peer's end, or for its timer. */
     if (stream->state == STREAM_CLOSING && (status != 0 || stream->is_peer_done)) {
         stream_close_handles(stream);
     }
@@ -183,6 +187,7 @@ static void on_shut(uv_shutdown_t *request, int status)
 void stream_finish_sending(struct sr_stream *stream)
 {
     sr_check(stream->state == STREAM_CLOSING);
+    /* on_written calls this again when the write completes. */
     if (stream->is_writing || stream->is_shut) {
         return;
     }

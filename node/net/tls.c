@@ -3,6 +3,9 @@
  * Sets the TLS policy of all connections. Both sides present a certificate, except as described in
  * tls.h. Each SSL object is created from its port's current bundle, and points to its struct
  * sr_tls.
+ *
+ * OpenSSL's context belongs to a bundle, which several kinds of connection share, and which a
+ * reload replaces. So the callbacks take what differs between them, such as ALPN, from that struct.
  */
 #include "node/net/tls.h"
 
@@ -99,7 +102,12 @@ static int verify_peer(X509_STORE_CTX *check, void *arg)
     if (sk_X509_num(chain) > 2) { /* a ticket omits the intermediates, which may be revoked */
         sr_check(SSL_set_num_tickets(ssl, 0) == 1);
     }
+    /* OpenSSL has checked only the chain. These checks fail the handshake too, so that the peer
+     * gets an alert instead of a connection that closes without a reason. */
     int result = sr_tls_check_peer_chain(tls->port, chain);
+    if (result == X509_V_OK) {
+        result = sr_tls_check_member(ssl, X509_STORE_CTX_get0_cert(check));
+    }
     X509_STORE_CTX_set_error(check, result);
     return result == X509_V_OK;
 }
@@ -123,6 +131,10 @@ static SSL_TICKET_RETURN check_ticket(SSL *ssl, SSL_SESSION *session, const unsi
         STACK_OF(X509) *chain = sk_X509_new_null();
         sr_check(chain != NULL && sk_X509_push(chain, SSL_SESSION_get0_peer(session)) > 0);
         result = sr_tls_verify(bundle, chain, X509_PURPOSE_SSL_CLIENT, 0, NULL);
+        /* Otherwise a client that has renewed its certificate would cause a warning. */
+        if (sr_tls_is_due(sr_tls_resumed_validity(bundle, sk_X509_value(chain, 0)))) {
+            result = X509_V_ERR_CERT_HAS_EXPIRED;
+        }
         sk_X509_free(chain);
         sr_tls_bundle_free(bundle);
     }
@@ -166,6 +178,7 @@ int sr_tls_verify(const struct sr_tls_bundle *bundle, STACK_OF(X509) * chain, in
     int result = X509_V_OK;
     if (X509_verify_cert(check) != 1) {
         result = X509_STORE_CTX_get_error(check);
+        /* An internal failure of OpenSSL may set no error, and must not pass for a success. */
         result = result == X509_V_OK ? X509_V_ERR_UNSPECIFIED : result;
     } else if (ret_path != NULL) {
         *ret_path = X509_STORE_CTX_get1_chain(check);
@@ -255,6 +268,7 @@ SSL *sr_tls_session(struct sr_tls *tls)
     }
     /* A client gets one stateless ticket, which carries its certificate. */
     sr_check(SSL_set_num_tickets(ssl, tls->resumption ? 1 : 0) == 1);
+    /* A certificate is still requested, and one that is presented must be valid. */
     if (sr_tls_accepts_anonymous(tls)) {
         SSL_set_verify(ssl, SSL_VERIFY_PEER, NULL);
     }

@@ -21,6 +21,9 @@ struct sr_tls_files {
     const char *crl;         /* PEM: revocation lists of those CAs; NULL: none */
     bool crl_warns;          /* an expired list does not reject all certificates of its CA */
     bool key_may_be_exposed; /* skip that check of the key file, as clients do */
+    /* Peer port: peer.certificate_names (proto/certificate/name.h). None: the bare name. */
+    char *const *rules;
+    size_t rule_count;
     /* Names that peers expect in the certificate. Only sr_tls_bundle_faults uses these. */
     const char *member;       /* peer port: the member's name; otherwise NULL */
     char *const *client_urls; /* client port: where clients reach this node */
@@ -34,7 +37,7 @@ struct sr_tls_files {
 enum sr_tls_status {
     SR_TLS_GOOD,
     SR_TLS_OWN_REPLACED, /* the local certificate has changed */
-    SR_TLS_ENDING,       /* the peer's CA was removed, or its certificate expires within seconds */
+    SR_TLS_ENDING,       /* the peer's CA or name was removed, or it expires within seconds */
     SR_TLS_EXPIRED,      /* the peer's certificate, or one of its issuers */
     SR_TLS_REVOKED,      /* likewise */
 };

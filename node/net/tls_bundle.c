@@ -2,6 +2,11 @@
  *
  * Loads and reference-counts TLS bundles. A file counts as changed if its device, inode, size, or
  * ctime differs, which is cheap to check and also detects replacement by an older file.
+ *
+ * A bundle is everything that a port has read from its files, and never changes. A reload replaces
+ * the port's bundle as a whole, so no handshake can see a new certificate with an old key. Every
+ * change that could affect an open connection raises port->changes, which makes each connection
+ * validate its peer again (sr_tls_revalidate).
  */
 #include <openssl/err.h>
 #include <openssl/x509v3.h>
@@ -13,6 +18,7 @@
 
 static void stamp_files(char *const paths[TLS_FILE_COUNT], struct tls_stamp out[TLS_FILE_COUNT])
 {
+    /* The stamps are compared with memcmp, and a missing file has zeros. */
     memset(out, 0, TLS_FILE_COUNT * sizeof(out[0]));
     for (size_t i = 0; i < TLS_FILE_COUNT; i++) {
         struct stat file;
@@ -57,16 +63,33 @@ static int read_bundle(struct sr_tls_bundle *bundle, struct sr_err *err)
     return sr_tls_load_crls(bundle, err);
 }
 
+static char **copy_texts(char *const *texts, size_t count)
+{
+    char **copy = sr_zalloc((count + 1) * sizeof(char *));
+    for (size_t i = 0; i < count; i++) {
+        copy[i] = sr_strdup(texts[i]);
+    }
+    return copy;
+}
+
+static void free_texts(char **texts)
+{
+    for (char **at = texts; *at != NULL; at++) {
+        sr_free(*at);
+    }
+    sr_free(texts);
+}
+
 static void copy_names(struct sr_tls_bundle *bundle, const struct sr_tls_files *files)
 {
     bundle->member = files->member == NULL ? NULL : sr_strdup(files->member);
-    bundle->client_urls = sr_zalloc((files->client_url_count + 1) * sizeof(char *));
-    for (size_t i = 0; i < files->client_url_count; i++) {
-        bundle->client_urls[i] = sr_strdup(files->client_urls[i]);
-    }
+    bundle->client_urls = copy_texts(files->client_urls, files->client_url_count);
+    bundle->rules = copy_texts(files->rules, files->rule_count);
     bundle->files.member = bundle->member;
     bundle->files.client_urls = bundle->client_urls;
     bundle->files.client_url_count = files->client_url_count;
+    bundle->files.rules = bundle->rules;
+    bundle->files.rule_count = files->rule_count;
 }
 
 int sr_tls_bundle_load(const struct sr_tls_files *files, struct sr_tls_bundle **ret,
@@ -113,10 +136,8 @@ void sr_tls_bundle_free(struct sr_tls_bundle *bundle)
     for (size_t i = 0; i < TLS_FILE_COUNT; i++) {
         sr_free(bundle->paths[i]);
     }
-    for (size_t i = 0; i < bundle->files.client_url_count; i++) {
-        sr_free(bundle->client_urls[i]);
-    }
-    sr_free(bundle->client_urls);
+    free_texts(bundle->client_urls);
+    free_texts(bundle->rules);
     sr_free(bundle->member);
     sr_free(bundle);
 }
@@ -183,6 +204,7 @@ void sr_tls_port_set_optional(struct sr_tls_port *port, bool is_optional)
 struct sr_tls_bundle *sr_tls_port_get(struct sr_tls_port *port)
 {
     pthread_mutex_lock(&port->mutex);
+    /* The reference is taken under the mutex, or a reload could free the bundle first. */
     struct sr_tls_bundle *bundle = sr_tls_bundle_reference(port->bundle);
     pthread_mutex_unlock(&port->mutex);
     return bundle;

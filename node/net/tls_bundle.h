@@ -12,6 +12,7 @@
 #include "base/alloc.h"
 #include "base/buf.h"
 #include "node/net/tls.h"
+#include "proto/limits.h"
 #include "proto/node.pb-c.h"
 
 struct sr_tls_bundle;
@@ -61,10 +62,19 @@ struct sr_tls_validity {
     int64_t not_before;
     int64_t not_after;
 };
+/* The clients that have recently used a certificate that is due for renewal
+ * (proto/certificate/renewal.h). */
+struct sr_tls_due_clients {
+    size_t count;                      /* of their names, up to a limit; 0: the rest is empty */
+    struct sr_tls_validity first;      /* of the certificate, or its issuer, that expires first */
+    char name[SR_ACTOR_BYTES_MAX + 1]; /* the identity of that client */
+};
+struct sr_tls_due_clients sr_tls_port_due_clients(struct sr_tls_port *port);
+/* The most urgent of several is the one that expires first, among those that are due if any is. */
 struct sr_tls_expiry {
-    struct sr_tls_validity own; /* of the certificate in our chain that expires first */
+    struct sr_tls_validity own; /* of the most urgent certificate in our chain */
     struct sr_tls_validity ca;  /* of the CA that issued it, or else of the one that expires last */
-    struct sr_tls_validity crl; /* of the list that expires first; not_after INT64_MAX: none */
+    struct sr_tls_validity crl; /* of the most urgent list; not_after INT64_MAX: none */
 };
 struct sr_tls_expiry sr_tls_bundle_expiry(const struct sr_tls_bundle *bundle);
 /* Fills @ret, except its name and address. @arena must be unlimited, and owns the result. */

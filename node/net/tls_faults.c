@@ -2,6 +2,10 @@
  *
  * Runs on a port's own certificate the checks that members and clients will run (decision 0075).
  * Open connections hide a bad certificate until the next restart, and by then all nodes have it.
+ *
+ * New files are rejected for a fault only if those in use do not have it too. Otherwise a node with
+ * one fault could never load files that correct another. They are also rejected if they would cut
+ * this node off from members that still have the old files.
  */
 #include <openssl/err.h>
 #include <openssl/x509v3.h>
@@ -107,8 +111,9 @@ static bool has_host(X509 *certificate, const char *host)
 static void check_names(const struct sr_tls_bundle *bundle, struct sr_err *fault)
 {
     const struct sr_tls_files *files = &bundle->files;
-    if (is_peer_port(bundle) && !sr_tls_has_dns_name(leaf_of(bundle), files->member)) {
-        sr_err_set(fault, SR_REJECTED, "the certificate is not valid for this node's name");
+    if (is_peer_port(bundle) && !sr_tls_is_member(bundle, leaf_of(bundle), files->member)) {
+        sr_err_set(fault, SR_REJECTED,
+                   "the certificate is not valid for this node's name; see peer.certificate_names");
     }
     for (size_t i = 0; i < files->client_url_count; i++) {
         char host[SR_HOST_BYTES_MAX + 1];
@@ -203,11 +208,27 @@ static int check_overlap(const struct sr_tls_bundle *old, const struct sr_tls_bu
     return SR_OK;
 }
 
+/* The same for the rules of peer.certificate_names. */
+static int check_name_overlap(const struct sr_tls_bundle *old, const struct sr_tls_bundle *fresh,
+                              struct sr_err *err)
+{
+    const char *member = fresh->files.member;
+    if (member != NULL && sr_tls_is_member(old, leaf_of(old), member) &&
+        !sr_tls_is_member(fresh, leaf_of(old), member)) {
+        return sr_err_set(err, SR_REJECTED,
+                          "the certificate and peer.certificate_names change together, which would "
+                          "isolate this node: first accept both names on all nodes "
+                          "(docs/operations/company-ca.md)");
+    }
+    return SR_OK;
+}
+
 int sr_tls_bundle_check_switch(const struct sr_tls_bundle *old, const struct sr_tls_bundle *fresh,
                                bool is_requested, struct sr_err *err)
 {
     SR_TRY(sr_tls_bundle_check_crls(old, fresh, err));
     if (check_new_faults(old, fresh, err) != SR_OK ||
+        check_name_overlap(old, fresh, err) != SR_OK ||
         check_overlap(old, fresh, is_requested, err) != SR_OK) {
         sr_err_prefix(err, "certificate %s", fresh->files.certificate);
         return SR_REJECTED;

@@ -161,6 +161,7 @@ static int load_key(SSL_CTX *ctx, const struct sr_tls_files *files, struct sr_er
                             "private key %s", path);
     }
     if (!files->key_may_be_exposed) {
+        /* The open file is checked, because the path could be replaced in between. */
         SR_TRY(check_mode(fd, path, err));
     }
     return load_key_of(ctx, fd, path, err);
@@ -170,6 +171,7 @@ static int load_key(SSL_CTX *ctx, const struct sr_tls_files *files, struct sr_er
 int sr_tls_load_files(SSL_CTX *ctx, const struct sr_tls_files *files, struct sr_err *err)
 {
     SR_TRY(load_certificate(ctx, files->certificate, err));
+    /* OpenSSL's decoder frees its copies of the key without clearing them (tls_heap.c). */
     sr_tls_heap_wipe(true);
     int status = load_key(ctx, files, err);
     sr_tls_heap_wipe(false);

@@ -33,6 +33,7 @@ static void heap_free(void *memory, const char *file, int line)
 
 static void *heap_resize(void *memory, size_t size, const char *file, int line)
 {
+    /* realloc could move the block, and leave the old one unwiped. */
     size_t had = malloc_usable_size(memory);
     void *next = size == 0 ? NULL : sr_alloc(size);
     if (next != NULL && memory != NULL) {

@@ -42,6 +42,8 @@ bool sr_tls_port_set_identities(struct sr_tls_port *port, struct sr_identity_rul
         rules.count != old.count ||
         (rules.count > 0 && memcmp(old.list, rules.list, rules.count * sizeof(*rules.list)) != 0);
     port->identities = rules;
+    /* Each change makes all connections validate their peers again, so equal rules are no
+     * change. */
     atomic_fetch_add(&port->changes, differs);
     pthread_mutex_unlock(&port->mutex);
     sr_identity_rules_close(&old);
@@ -68,6 +70,8 @@ enum sr_api_error sr_tls_port_check_identity(struct sr_tls_port *port, const X50
 int sr_tls_check_peer_chain(struct sr_tls_port *port, STACK_OF(X509) * chain)
 {
     enum sr_api_error error = sr_tls_port_check_identity(port, sk_X509_value(chain, 0));
+    /* A revoked administrator may still connect. The check of each call then decides what it may
+     * do. */
     return error == SR_API_NONE || error == SR_API_ADMINISTRATOR_REVOKED
                ? sr_tls_check_revocation(port, chain)
                : X509_V_ERR_CERT_REVOKED;

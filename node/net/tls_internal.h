@@ -27,9 +27,10 @@ struct tls_stamp {
 struct sr_tls_bundle {
     atomic_uint references;
     char *paths[TLS_FILE_COUNT];
-    struct sr_tls_files files; /* points into paths, member, and client_urls */
+    struct sr_tls_files files; /* points into paths, member, client_urls, and rules */
     char *member;
     char **client_urls;
+    char **rules;
     struct tls_stamp stamps[TLS_FILE_COUNT];
     SSL_CTX *ctx; /* for both roles; has its own ticket keys */
     STACK_OF(X509) * chain;
@@ -40,6 +41,16 @@ struct sr_tls_bundle {
     size_t listed_count;
 };
 
+#define TLS_DUE_CLIENTS_MAX 32
+
+/* See tls_clients.c. */
+struct tls_due_client {
+    char name[SR_ACTOR_BYTES_MAX + 1];
+    struct sr_tls_validity validity;
+    int64_t used_s;    /* since 1970; 0: the entry is free */
+    bool has_replicas; /* a certificate of this name that expires later was used before this one */
+};
+
 struct sr_tls_port {
     pthread_mutex_t mutex;
     struct sr_tls_bundle *bundle; /* these four are under the mutex */
@@ -47,14 +58,17 @@ struct sr_tls_port {
     size_t revoked_count;
     struct sr_identity_rules identities; /* empty, except on the client port */
     atomic_bool is_certificate_optional;
-    atomic_uint changes; /* counts changes of the fields above */
+    atomic_uint changes;                            /* counts changes of the fields above */
+    struct tls_due_client due[TLS_DUE_CLIENTS_MAX]; /* under the mutex */
 };
 
 /* A connection's cached result of the last revalidation of the peer's certificate. */
 struct tls_validation {
     unsigned changes;
     enum sr_tls_status status;
-    int64_t expires_s; /* since 1970; 0: not computed yet */
+    int64_t expires_s;               /* as of sr_tls_peer_expiry; 0: not computed yet */
+    struct sr_tls_validity validity; /* as of sr_tls_peer_validity, at the handshake */
+    bool was_due;                    /* at the handshake */
     bool is_revoked_administrator;
 };
 
@@ -93,7 +107,8 @@ int sr_tls_load_crls(struct sr_tls_bundle *bundle, struct sr_err *err);
 int sr_tls_check_revocation(struct sr_tls_port *port, STACK_OF(X509) * chain);
 /* Whether the peer of a connection may present no certificate. */
 bool sr_tls_accepts_anonymous(const struct sr_tls *tls);
-/* As sr_tls_check_revocation, for the peer of @ssl. Also checks that its CA is still trusted. */
+/* As sr_tls_check_revocation, for the peer of @ssl. Also checks that its CA and its name are still
+ * accepted. */
 int sr_tls_verify_peer(const SSL *ssl);
 /* Whether @certificate is the admin port's own, and is not revoked. */
 bool sr_tls_accepts_as_own(const struct sr_tls *tls, const X509 *certificate);
@@ -113,14 +128,37 @@ uint64_t sr_tls_peer_revocation_id(const SSL *ssl);
 bool sr_tls_port_has_revoked(struct sr_tls_port *port, const struct sr_tls_bundle *bundle,
                              STACK_OF(X509) * path);
 
+/* tls_clients.c */
+/* Whether a certificate with @validity is due for renewal now. */
+bool sr_tls_is_due(struct sr_tls_validity validity);
+/* Records that the client @name is using a certificate with @validity, which need not be due. */
+void sr_tls_port_note_client(struct sr_tls_port *port, const char *name,
+                             struct sr_tls_validity validity);
+
 /* tls_expiry.c */
-/* Returns when the peer's certificate or an issuer expires, in seconds since 1970. INT64_MAX: the
- * handshake did not depend on that. */
+/* Returns when the peer's certificate or one of its issuers expires, in seconds since 1970, or
+ * INT64_MAX if the handshake did not depend on that. */
 int64_t sr_tls_peer_expiry(const SSL *ssl);
+/* Returns the validity of that certificate, unless it is not due and another one of them is. */
+struct sr_tls_validity sr_tls_peer_validity(const SSL *ssl);
+/* The same for a resumed session, which has only the certificate @peer. */
+struct sr_tls_validity sr_tls_resumed_validity(const struct sr_tls_bundle *bundle, X509 *peer);
 /* Returns seconds since 1970, or 0 for NULL or an invalid time. */
 int64_t sr_tls_seconds(const ASN1_TIME *time);
 
 /* tls_peer.c */
+/* Whether the rules of @bundle accept @certificate, which may be NULL, for @member or, if that is
+ * NULL, for any member name. */
+bool sr_tls_is_member(const struct sr_tls_bundle *bundle, const X509 *certificate,
+                      const char *member);
+/* As sr_stream_peer_is_member. */
+bool sr_tls_peer_is_member(const SSL *ssl, const char *name);
+/* On a client, before the handshake: requires the certificate of the member @name, which must
+ * outlive @ssl. */
+void sr_tls_expect_member(SSL *ssl, char *name);
+/* Returns X509_V_OK, or why the peer's @certificate is not that of the expected member, or matches
+ * none of the port's rules. */
+int sr_tls_check_member(const SSL *ssl, const X509 *certificate);
 /* On a client, before the handshake: requires the DNS name @name in the server's certificate. */
 void sr_tls_expect(SSL *ssl, const char *name);
 /* Returns why the last SSL call failed: SR_REJECTED or SR_NETWORK. Clears OpenSSL's error queue. */
@@ -128,12 +166,9 @@ int sr_tls_describe_error(SSL *ssl, const char *server_name, struct sr_err *err)
 /* Verifies the peer's identity after the handshake. SR_OK or SR_REJECTED. */
 int sr_tls_check_peer(const SSL *ssl, const struct sr_tls *tls, const char *server_name,
                       struct sr_err *err);
-/* Whether a peer would accept @certificate for @name. */
-bool sr_tls_has_dns_name(X509 *certificate, const char *name);
 /* As sr_stream_has_alpn. */
 bool sr_tls_has_alpn(const SSL *ssl, const char *protocol);
-/* As sr_stream_peer_has_dns_name and sr_stream_peer_key. */
-bool sr_tls_peer_has_dns_name(const SSL *ssl, const char *name);
+/* As sr_stream_peer_key. */
 bool sr_tls_peer_key(const SSL *ssl, uint8_t ret_key[32]);
 /* As sr_tls_key_fingerprint, for the key in @certificate, which may be NULL. */
 bool sr_tls_certificate_key(const X509 *certificate, uint8_t ret[SR_KEY_FINGERPRINT_BYTES]);

@@ -3,6 +3,10 @@
  * Loads and applies certificate revocation lists (RFC 5280). A list's signature is verified once,
  * when it is read, so checking a certificate is only a lookup, and all open connections can be
  * revalidated after a change. The cluster's revocations (tls_revoked.h) apply in addition.
+ *
+ * A connection can outlive the trust in its certificate. So each remembers port->changes as of its
+ * last validation, and sr_tls_revalidate repeats that when the count differs. Otherwise it only
+ * compares the time, which is cheap enough for every read.
  */
 #include <errno.h>
 #include <openssl/err.h>
@@ -157,6 +161,8 @@ int sr_tls_bundle_check_crls(const struct sr_tls_bundle *old, const struct sr_tl
     for (int i = 0; fresh->files.crl != NULL && i < sk_X509_CRL_num(old->crls); i++) {
         X509_CRL *crl = sk_X509_CRL_value(old->crls, i);
         const X509 *issuer = find_issuer(fresh, crl);
+        /* A list may go together with its CA. Otherwise an older or a missing one would make
+         * revoked certificates valid again. */
         bool is_kept = issuer == NULL;
         for (int k = 0; !is_kept && k < sk_X509_CRL_num(fresh->crls); k++) {
             is_kept = sk_X509_value(fresh->crl_issuers, k) == issuer &&
@@ -195,6 +201,8 @@ static int check_path(const struct sr_tls_bundle *bundle, STACK_OF(X509) * chain
                 return X509_V_ERR_CERT_REVOKED;
             }
             if (!bundle->files.crl_warns && has_expired(crl)) {
+                /* The search continues, because a revocation is the more severe result. It closes
+                 * open connections, and an expired list does not. */
                 result = X509_V_ERR_CRL_HAS_EXPIRED;
             }
         }
@@ -305,8 +313,11 @@ int sr_tls_verify_peer(const SSL *ssl)
     }
     struct sr_tls_bundle *bundle = sr_tls_port_get(tls->port);
     int result = sr_tls_check_peer_chain(tls->port, chain);
+    /* If the bundle is still that of the handshake, its CAs and its names have accepted this
+     * peer. */
     if (result != X509_V_ERR_CERT_REVOKED && SSL_get_SSL_CTX(ssl) != bundle->ctx &&
-        !has_anchor(bundle, chain)) {
+        (!has_anchor(bundle, chain) ||
+         sr_tls_check_member(ssl, sk_X509_value(chain, 0)) != X509_V_OK)) {
         result = X509_V_ERR_CERT_UNTRUSTED;
     }
     sr_tls_bundle_free(bundle);
@@ -340,6 +351,7 @@ static enum sr_tls_status check_expiry(const SSL *ssl, struct tls_validation *va
 enum sr_tls_status sr_tls_revalidate(const SSL *ssl, struct tls_validation *validation)
 {
     const struct sr_tls *tls = SSL_get_app_data(ssl);
+    /* This is read before the validation, so that a change during it causes another. */
     unsigned changes = atomic_load(&tls->port->changes);
     if (changes != validation->changes) {
         int result = sr_tls_verify_peer(ssl);

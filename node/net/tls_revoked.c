@@ -1,6 +1,11 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
  * Computes revocation IDs, and looks them up in a port's sorted copy of the cluster's.
+ *
+ * A revocation list reaches each node as a file, and a node with an old file would accept a revoked
+ * certificate. So the cluster replicates the revocations as IDs of 64 bits. A serial number is
+ * unique only within its CA, so an ID is a hash of the issuer's key and that number, after 16 bits
+ * that identify the issuer.
  */
 #include "node/net/tls_revoked.h"
 

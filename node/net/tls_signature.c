@@ -87,18 +87,23 @@ static int check_chain(struct sr_tls_port *port, STACK_OF(X509) * chain,
     }
     sr_tls_bundle_free(bundle);
     sk_X509_pop_free(path, X509_free);
+    /* An expired list is a matter of dates too. A revocation would have been reported instead. */
     return result == X509_V_OK || (ignores_dates && result == X509_V_ERR_CRL_HAS_EXPIRED)
                ? SR_OK
                : sr_err_set(err, SR_REJECTED, "%s", X509_verify_cert_error_string(result));
 }
 
-static int check_signer(X509 *certificate, const Strongroom__Signature *signature,
-                        struct sr_bytes digest, const char *member, struct sr_err *err)
+static int check_signer(struct sr_tls_port *port, X509 *certificate,
+                        const Strongroom__Signature *signature, struct sr_bytes digest,
+                        const char *member, struct sr_err *err)
 {
     char identity[SR_ACTOR_BYTES_MAX + 1];
     sr_tls_read_identity(certificate, identity);
-    if (member != NULL ? !sr_tls_has_dns_name(certificate, member)
-                       : strcmp(identity, signature->name) != 0) {
+    struct sr_tls_bundle *bundle = sr_tls_port_get(port);
+    bool has_name = member != NULL ? sr_tls_is_member(bundle, certificate, member)
+                                   : strcmp(identity, signature->name) == 0;
+    sr_tls_bundle_free(bundle);
+    if (!has_name) {
         return sr_err_set(err, SR_REJECTED, "the certificate has another name");
     }
     EVP_MD_CTX *ctx = EVP_MD_CTX_new();
@@ -129,7 +134,7 @@ int sr_tls_check_signature(struct sr_tls_port *port, const Strongroom__Signature
         return sr_err_set(err, SR_REJECTED, "the certificate is malformed");
     }
     SR_TRY(check_chain(port, chain, tolerance, err));
-    return check_signer(sk_X509_value(chain, 0), signature, digest, member, err);
+    return check_signer(port, sk_X509_value(chain, 0), signature, digest, member, err);
 }
 
 /* The issuer is taken from the verified path. The signer could add a false one to its own chain. */

@@ -19,8 +19,8 @@ Strongroom__Signature *sr_tls_sign(const struct sr_tls_bundle *bundle, struct sr
 enum sr_tls_tolerance { SR_TLS_STRICT, SR_TLS_ALLOW_EXPIRED, SR_TLS_ALLOW_REVOKED };
 
 /* Checks that @signature is of @digest, and that the CAs and revocations of @port accept its
- * certificate. That must have the DNS name @member or, if @member is NULL, the signature's name as
- * its identity. SR_REJECTED. */
+ * certificate. That must identify the member @member or, if @member is NULL, the signature's name
+ * as its identity. SR_REJECTED. */
 int sr_tls_check_signature(struct sr_tls_port *port, const Strongroom__Signature *signature,
                            struct sr_bytes digest, const char *member,
                            enum sr_tls_tolerance tolerance, struct sr_err *err);

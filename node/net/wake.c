@@ -2,6 +2,10 @@
  *
  * Wakes an event loop with an eventfd, and a flag that avoids the system call while a wakeup is
  * pending.
+ *
+ * No wakeup is lost. A sender publishes its work before it sets the flag, and the loop clears the
+ * flag before it looks for work. So a sender that finds the flag set knows that the loop will look
+ * again.
  */
 #include "node/net/wake.h"
 
@@ -15,6 +19,8 @@ static void on_readable(uv_poll_t *poll, int status, int events)
     struct sr_wake *wake = poll->data;
     eventfd_t count;
     sr_check(status == 0 && events == UV_READABLE);
+    /* This must precede the clearing. Otherwise it could consume the write of a later sender, whose
+     * flag would then stay set, and suppress all further wakeups. */
     (void)eventfd_read(wake->fd, &count);
     (void)atomic_exchange(&wake->is_sent, false);
     wake->on_wake(wake->arg);

@@ -115,9 +115,9 @@ const atomic_bool *sr_bulk_stop_flag(const struct sr_bulk *bulk)
     return bulk->stop;
 }
 
-bool sr_bulk_has_dns_name(const struct sr_bulk *bulk, const char *name)
+bool sr_bulk_peer_is_member(const struct sr_bulk *bulk, const char *name)
 {
-    return sr_blocking_has_dns_name(bulk->blocking, name);
+    return sr_blocking_peer_is_member(bulk->blocking, name);
 }
 
 bool sr_bulk_peer_key(const struct sr_bulk *bulk, uint8_t ret_key[32])

@@ -59,7 +59,7 @@ int sr_bulk_receive_bytes(struct sr_bulk *bulk, size_t size_max, unsigned timeou
 /* Returns the flag that sr_bulk_is_stopped reads. */
 const atomic_bool *sr_bulk_stop_flag(const struct sr_bulk *bulk);
 
-bool sr_bulk_has_dns_name(const struct sr_bulk *bulk, const char *name);
+bool sr_bulk_peer_is_member(const struct sr_bulk *bulk, const char *name);
 const char *sr_bulk_address(const struct sr_bulk *bulk);
 /* As sr_blocking_peer_key. */
 bool sr_bulk_peer_key(const struct sr_bulk *bulk, uint8_t ret_key[32]);

@@ -252,7 +252,7 @@ struct member *link_check_hello(const struct sr_peers *peers, const Strongroom__
                     "member id %016" PRIx64 " is not a known peer", hello->member_id);
         return NULL;
     }
-    if (!sr_stream_peer_has_dns_name(stream, member->name)) {
+    if (!sr_stream_peer_is_member(stream, member->name)) {
         link_reject(rejection, STRONGROOM__HELLO__REJECTION__CERTIFICATE,
                     "member id %016" PRIx64
                     " is %.100s, but the certificate is not valid for that name",
@@ -286,7 +286,7 @@ void link_report_lineage(const struct sr_peers *peers, const Strongroom__Hello *
         return;
     }
     for (const struct member *member = peers->members; member != NULL; member = member->next) {
-        if (!member->is_leaving && sr_stream_peer_has_dns_name(stream, member->name)) {
+        if (!member->is_leaving && sr_stream_peer_is_member(stream, member->name)) {
             peers->events.on_lineage(peers->arg, member->id, hello->lineage);
             return;
         }

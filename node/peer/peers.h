@@ -36,7 +36,7 @@ struct sr_bulk;
 
 struct sr_peer_member {
     uint64_t id;
-    const char *name;    /* the DNS name in its certificate's SAN */
+    const char *name;    /* which its certificate must identify */
     const char *address; /* host:port */
     /* The incarnation of its data directory in the membership; no other is accepted. 0: unknown. */
     uint64_t incarnation;

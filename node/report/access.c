@@ -2,6 +2,10 @@
  *
  * Builds the report sections on access to the records: who has it now, how it was widened, and who
  * has used emergency access.
+ *
+ * The permissions are those at the time of the report, so they show nothing about its period. For
+ * the past, these sections rely on the audit log, and claim nothing that a gap in it, or a change
+ * of the protected prefixes, could make untrue.
  */
 #include "node/report/access_rows.h"
 #include "node/report/report.h"
@@ -50,7 +54,8 @@ static void list_permissions(struct report *report)
             report, "Set erasure.subjects or audit.read_prefixes in the policy.",
             "No key is protected, so one administrator can give any user access to every record.");
     } else {
-        json_t *rows = report_add_table(report, "Protected prefixes", "strongroom auth describe");
+        json_t *rows = report_add_table(report, "Protected prefixes", "strongroom access describe");
+        /* A summary of a truncated table would pass for the complete list of readers. */
         if (access_add_protected_rows(access, &holders, report->table_bytes_max, rows)) {
             summarize_readers(report, rows);
         } else {
@@ -65,7 +70,7 @@ static void list_permissions(struct report *report)
         report_prove(report, "Authentication is enabled. A protected key needs one of the "
                              "permissions below, also for an administrator.");
     }
-    json_t *permissions = report_add_table(report, "Permissions", "strongroom auth describe");
+    json_t *permissions = report_add_table(report, "Permissions", "strongroom access describe");
     if (!access_add_permission_rows(access, &holders, report->table_bytes_max, permissions)) {
         report_note(report, "Permissions: these are only the first %zu.",
                     json_array_size(permissions));
@@ -77,6 +82,7 @@ void report_permissions(struct report *report)
     if (report_check_request(report, &report->access_err)) {
         list_permissions(report);
     }
+    /* While authentication was disabled, the permissions above did not apply. */
     (void)report_check_gap(report, SR_AUDIT_GAP_UNAUTHENTICATED, REPORT_NOT_MET);
     (void)report_check_audit_coverage(report);
 }

@@ -3,6 +3,9 @@
  * Lists who may do what, from one response of Policy/DescribeAccess. Unlike etcd's calls for users
  * and roles, that is one consistent state, and the role audit may read it. The rules of issuers
  * come from the policy.
+ *
+ * The tables grow with the product of users and permissions, which could exhaust the memory of a
+ * node. So they are measured while they are built, and the caller learns if rows are missing.
  */
 #include <string.h>
 
@@ -61,6 +64,7 @@ static json_t *list_holders(const Strongroom__V1__DescribeAccessResponse *access
     static const uint8_t first_key[] = {0};
     SR_AUTO(sr_buf_close) struct sr_buf end = {0};
     sr_append_prefix_end(prefix, &end);
+    /* No key is empty, so the range of the empty prefix starts at a zero byte. */
     struct sr_key_range range =
         sr_key_range_of(prefix.size > 0 ? prefix : (struct sr_bytes){first_key, sizeof(first_key)},
                         sr_buf_bytes(&end), NULL);
@@ -74,6 +78,7 @@ static json_t *list_holders(const Strongroom__V1__DescribeAccessResponse *access
         /* An etcd snapshot has all keys, and needs no permission. */
         bool exports =
             type == AUTHPB__PERMISSION__TYPE__READ && sr_holder_has_role(holder, SR_ROLE_EXPORT);
+        /* Any overlap counts, so the list has all who can access even one key of the prefix. */
         if (exports || has_grant(state, holder, &(struct sr_key_ranges){&range, 1}, type)) {
             json_array_append_new(names, report_json_text(holder->name));
         }
@@ -133,6 +138,7 @@ static void add_permission(json_t *rows, const char *user, const char *role,
 static void add_role(const Strongroom__V1__DescribeAccessResponse *access, json_t *rows,
                      const char *user, const char *name)
 {
+    /* This access is built in, and the role has no permission that shows it. */
     if (strcmp(name, SR_ROOT) == 0) {
         report_add_row(rows, "{so ss ss ss}", "user", report_json_text(user), "role", name,
                        "access", "readwrite", "range",

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Turns the response of Policy/DescribeAccess into tables, for `strongroom auth describe` and the
+ * Turns the response of Policy/DescribeAccess into tables, for `strongroom access describe` and the
  * compliance report. Each function appends JSON objects, whose keys are the columns, to @rows.
  */
 #ifndef SR_NODE_REPORT_ACCESS_ROWS_H

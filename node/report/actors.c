@@ -1,6 +1,11 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
  * Names the people behind an audit event, for the compliance report.
+ *
+ * The caller of an entry is not always who has decided it. The leader carries out what people have
+ * requested and approved, and a voter's configuration can take the place of a second person. The
+ * report counts these names to show that two people were involved, so it omits the leader, and
+ * marks a configuration as such.
  */
 #include <string.h>
 
@@ -55,7 +60,9 @@ size_t report_count_people(json_t *names)
 {
     size_t count = 0;
     for (void *at = json_object_iter(names); at != NULL; at = json_object_iter_next(names, at)) {
-        count += strncmp(json_object_iter_key(at), CONFIGURATION_OF, strlen(CONFIGURATION_OF)) != 0;
+        const char *name = json_object_iter_key(at);
+        count += strncmp(name, CONFIGURATION_OF, strlen(CONFIGURATION_OF)) != 0 &&
+                 strcmp(name, REPORT_UNKNOWN_ACTOR) != 0;
     }
     return count;
 }

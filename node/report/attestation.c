@@ -53,6 +53,7 @@ void report_follow_attestations(struct report *report, const struct sr_audit_eve
         if (is_takeover || ends_gap) {
             json_object_clear(names);
         } else if (sr_audit_event_sets_policy(event) && changes(event, control)) {
+            /* Those who made an earlier version have not attested this one. */
             json_object_clear(names);
             report_add_actors(event, names);
         }
@@ -71,6 +72,7 @@ static const char *find_defect(const struct report *report,
     if (until_ms > report->now_ms + ATTESTATION_DAYS_MAX * REPORT_DAY_MS) {
         return "its date is more than 400 days ahead";
     }
+    /* After a failed read, the names may be those of an earlier version of the attestation. */
     if (report->log_err.status != SR_OK || report_count_people(attesters) < 2) {
         return "the audit log does not show that two people have made it in this cluster, so "
                "renew it";

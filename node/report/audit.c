@@ -1,6 +1,10 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
  * Builds the report sections on the audit log itself, on the access to a record, and on logins.
+ *
+ * An empty list of accesses is easily taken for proof that there were none. So the section on a
+ * record is proved only if its reads were audited throughout, and if the options cannot have been
+ * meant as a wider search than was made.
  */
 #include <inttypes.h>
 #include <string.h>
@@ -9,7 +13,8 @@
 #include "node/report/report.h"
 #include "proto/subject.h"
 
-static void check_moved(struct report *report)
+/* @is_corrupt: this report has found corruption, so a check that has passed is outdated. */
+static void check_moved(struct report *report, bool is_corrupt)
 {
     const struct audit_log *log = &report->log;
     char time[SR_RFC3339_CHARS];
@@ -22,20 +27,47 @@ static void check_moved(struct report *report)
         report_not_verifiable(report,
                               "Make the backup targets readable, and wait for the next check.",
                               "The moved entries are not verified: %s.", audit_log_unchecked(log));
-    } else if (json_array_size(log->lost) == 0 && log->has_moved) {
+    } else if (json_array_size(log->lost) == 0 && log->has_moved && !is_corrupt) {
         report_prove(report, "No moved entry was missing at the last check, at %s.",
                      sr_rfc3339_text(log->checked_ms, time));
     }
 }
 
-void report_audit_log(struct report *report)
+/* Adds the moved entries that this report has failed to read, also outside its period. The members'
+ * last check can be older than the corruption. Returns whether any are missing or corrupt. */
+static bool check_unreadable(struct report *report)
+{
+    const struct audit_unreadable *list = (const void *)report->log.unreadable.data;
+    size_t count = report->log.unreadable.size / sizeof(*list);
+    const struct audit_unreadable *first_corrupt = NULL;
+    uint64_t corrupt = 0;
+    for (size_t i = 0; i < count; i++) {
+        if (list[i].cause.status == SR_CORRUPT) {
+            first_corrupt = first_corrupt != NULL ? first_corrupt : &list[i];
+            corrupt += list[i].last - list[i].after;
+        }
+    }
+    if (first_corrupt != NULL) {
+        report_not_met(report,
+                       "Treat this as an incident, and replace those segments with intact copies "
+                       "(docs/operations/audit.md).",
+                       "No target has an intact copy of %" PRIu64
+                       " moved entries, starting with %s.",
+                       corrupt, first_corrupt->cause.text);
+    } else if (count > 0) {
+        report_note(report,
+                    "The hash chain was not verified up to entry %" PRIu64
+                    ", because the member could not read %s.",
+                    list[count - 1].last, list[count - 1].cause.text);
+    }
+    return first_corrupt != NULL;
+}
+
+/* States what was verified, which is only the part of the chain after the last unreadable entry. */
+static void prove_chain(struct report *report)
 {
     const struct audit_log *log = &report->log;
     char time[SR_RFC3339_CHARS];
-    if (!report_check_audit_coverage(report)) {
-        report_conclude(report, report->log_err.status == SR_CORRUPT ? "No." : "Unknown.");
-        return;
-    }
     bool is_partial = false;
     for (size_t i = 0; i < log->count; i++) {
         is_partial |= log->copies[i]->is_partial;
@@ -47,14 +79,35 @@ void report_audit_log(struct report *report)
               "selected were verified: to verify all, use --full-scan or the command below."
             : "The hash chain is intact since %s in each copy below, and the copies agree. To also "
               "compare it with the backups, add --manifests to the command.",
-        sr_rfc3339_text(report->coverage.first_ms, time));
+        sr_rfc3339_text(log->unbroken_since_ms, time));
     report_conclude(
         report, "%zu of %s have the same hash chain, from %s up to entry %" PRIu64 ". %s",
         log->count, report_count(report, report->members->n_members, "member"),
-        report_date(report, report->coverage.first_ms), log->copies[0]->checkpoint.head.number,
+        report_date(report, log->unbroken_since_ms), log->copies[0]->checkpoint.head.number,
         is_partial ? "Only the blocks that this report uses were verified."
                    : "Every block on them was verified.");
-    check_moved(report);
+    if (is_partial && log->has_moved) {
+        report_note(report, "Only --full-scan reads every moved entry. Without it, this report can "
+                            "miss an edit that the members have not yet found.");
+    }
+}
+
+void report_audit_log(struct report *report)
+{
+    const struct audit_log *log = &report->log;
+    if (!report_check_audit_coverage(report)) {
+        report_conclude(report, report->log_err.status == SR_CORRUPT ? "No." : "Unknown.");
+        return;
+    }
+    bool is_corrupt = check_unreadable(report);
+    if (is_corrupt) {
+        report_conclude(report, "No.");
+    } else {
+        prove_chain(report);
+    }
+    /* The chain above need not include the moved entries. For those, the members' own checks of the
+     * targets are the evidence. */
+    check_moved(report, is_corrupt);
     for (size_t i = 0; i < json_array_size(log->unreachable); i++) {
         report_not_verifiable(report, REMEDY_START_MEMBER, "Not verified: %s",
                               json_string_value(json_array_get(log->unreachable, i)));
@@ -107,12 +160,14 @@ void report_record_access(struct report *report)
                               "The star in %s was searched for literally, and not as a pattern.",
                               key);
     }
+    /* A proof beside one of the findings above would contradict it. */
     if (report->result == REPORT_NOTE) {
         report_prove(report,
                      "Reads and writes of %s are recorded. Watchers from before the period "
                      "are listed too, because they may still have been open.",
                      key);
     }
+    /* These two gaps can hide only denied calls, which have disclosed nothing. */
     (void)report_check_gap(report, SR_AUDIT_GAP_COUNTED, REPORT_NOTE);
     (void)report_check_gap(report, SR_AUDIT_GAP_TRUNCATED, REPORT_NOTE);
     const struct report_entries *calls = &report->found[REPORT_TOPIC_RECORD];

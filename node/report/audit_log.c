@@ -1,6 +1,18 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
  * Fetches copies of the audit log from nodes, page by page, and reads exports.
+ *
+ * One node could present an edited log, so a verification compares the copies of all members. This
+ * file gives each source the form of struct sr_audit_copy, and storage/audit/verify.c checks them:
+ *
+ *   1. The caller adds copies. A node's signed checkpoint fixes where its copy starts and ends.
+ *   2. One copy is extended back over the entries that were moved to the backup targets. Either its
+ *      node reads them there, or this process does, with the targets of --from.
+ *   3. audit_log_verify fetches the blocks as the verification needs them.
+ *
+ * The cluster keeps running, so a move or a prune can remove entries between steps 1 and 3. That is
+ * no corruption. A copy that can read the targets continues there, and any other fails with
+ * SR_AGAIN.
  */
 #include "node/report/audit_log.h"
 
@@ -10,6 +22,7 @@
 #include <string.h>
 
 #include "base/alloc.h"
+#include "base/check.h"
 #include "base/json/object.h"
 #include "base/list.h"
 #include "proto/message.h"
@@ -79,13 +92,15 @@ static int skip_gap(struct node_copy *node, uint64_t after, const Strongroom__V1
                     struct sr_err *err)
 {
     struct audit_log *log = node->log;
-    const struct audit_unreadable skipped = {after, gap->last_entry};
+    /* A gap that does not advance would make fetch_page repeat its request forever. */
     if (gap->last_entry <= after) {
         return sr_audit_corrupt(err, after + 1, "truncated: the node did not return it");
     }
-    sr_buf_append(&log->unreadable, &skipped, sizeof(skipped));
     (void)sr_err_set(err, SR_NETWORK, "audit entries %" PRIu64 " to %" PRIu64 ": %s", after + 1,
                      gap->last_entry, gap->cause);
+    struct audit_unreadable skipped = {after, gap->last_entry, *err};
+    skipped.cause.status = gap->is_corrupt ? SR_CORRUPT : SR_NETWORK;
+    sr_buf_append(&log->unreadable, &skipped, sizeof(skipped));
     /* Entries that were moved since the checkpoint can include its head. */
     if (!log->skips_gaps || gap->last_entry >= node->copy.checkpoint.head.number) {
         return SR_NETWORK;
@@ -113,6 +128,7 @@ static int fetch_page(struct node_copy *node, uint64_t after, struct sr_err *err
         const Strongroom__V1__AuditReadResponse *response =
             call_node(node->source, SR_METHOD_AUDIT_READ, &request.base, err);
         if (response == NULL) {
+            /* The report can then try again without this member. */
             node->log->failure = (struct audit_failure){node->member, *err};
             return err->status;
         }
@@ -166,6 +182,8 @@ static int read_node_block(struct sr_audit_copy *copy, struct sr_audit_block *re
                            struct sr_err *err)
 {
     struct node_copy *node = sr_container(copy, struct node_copy, copy);
+    /* The next block is in the segments or on the node, and a move can shift that boundary during
+     * the search. Each pass tries the side that should have it now. */
     for (uint64_t after = copy->at.number;; after = node->moved->until) {
         if (node->moved == NULL || after >= node->moved->until) {
             int status = next_from_node(node, after, ret, err);
@@ -185,6 +203,7 @@ static int read_node_block(struct sr_audit_copy *copy, struct sr_audit_block *re
 
 void audit_log_add_targets(struct audit_log *log)
 {
+    sr_check(log->count > 0);
     struct sr_audit_copy *copy = log->copies[log->count - 1];
     if (log->moved.target_count > 0) {
         sr_container(copy, struct node_copy, copy)->moved = &log->moved;
@@ -221,6 +240,7 @@ static int find_moved(struct audit_log *log, struct sr_err *err)
     uint64_t after = checkpoint->expiry.base.number;
     struct sr_err why = {0};
     SR_TRY(sr_audit_segments_find(&log->moved, after, &log->moved_until, err));
+    /* Without the indexes, the search is only slower, so their loss is no error. */
     if ((filters.count > 0 || log->checks_indexes) &&
         sr_audit_segments_filter(&log->moved, after, sr_bytes_from(checkpoint->message->index_hash),
                                  filters, &why) != SR_OK &&
@@ -308,6 +328,8 @@ int audit_log_add_source(struct audit_log *log, struct report_source *source, st
                           source->operations->name(source));
     }
     struct node_copy *node = sr_zalloc(sizeof(*node));
+    /* @source may have several endpoints, but the blocks must come from the node whose checkpoint
+     * this is. */
     node->source = source->operations->open_responder(source);
     node->copy.name = source->operations->name(node->source);
     log->warn = source->operations->warn;
@@ -316,6 +338,7 @@ int audit_log_add_source(struct audit_log *log, struct report_source *source, st
     node->copy.next = read_node_block;
     node->copy.is_current = true;
     add_checks(log, node->copy.name, response);
+    /* The log owns the copy from here on, and also frees it if the checkpoint is invalid. */
     log->copies[log->count++] = &node->copy;
     SR_TRY(
         sr_audit_checkpoint_open(sr_bytes_from(response->checkpoint), &node->copy.checkpoint, err));
@@ -361,6 +384,8 @@ int audit_log_add_members(struct audit_log *log, struct report_source *source, s
         }
         report_source_close(one);
     }
+    /* A member that is down only leaves fewer copies to compare. A corrupt checkpoint is a finding,
+     * which the success of the others must not hide. */
     return status != SR_CORRUPT && log->count > before ? SR_OK : status;
 }
 
@@ -389,6 +414,7 @@ static int verify_copies(struct audit_log *log, bool of_members, struct sr_audit
     struct sr_audit_copy *copies[AUDIT_COPIES_MAX];
     for (size_t i = 0; i < log->count; i++) {
         bool is_member = log->copies[i]->is_current;
+        /* The last copy is read again, because it is the one that the moved entries extend. */
         bool is_done = is_member && log->has_compared_members && i + 1 < log->count;
         if (of_members ? is_member : !is_done) {
             copies[check.copy_count++] = log->copies[i];

@@ -26,6 +26,7 @@ struct audit_failure {
 /* Moved entries that a node could not read at any target. */
 struct audit_unreadable {
     uint64_t after, last;
+    struct sr_err cause; /* SR_CORRUPT: they are missing or corrupt; otherwise they may be intact */
 };
 
 /* Initialize with zeros. */
@@ -43,6 +44,9 @@ struct audit_log {
      * coverage of its search. */
     bool skips_gaps;
     struct sr_buf unreadable; /* struct audit_unreadable, oldest first */
+    /* After a search: the time of the first entry after the last of those, or else of the first
+     * entry. No hash leads across a gap, so the heads authenticate no earlier entry. */
+    uint64_t unbroken_since_ms;
     struct sr_buf checkpoint; /* of the first node, as it was signed */
     json_t *policy;           /* of the first node: enabled, read_prefixes, retention_ms */
     json_t *unreachable;      /* an error for each member without a copy */

@@ -2,6 +2,10 @@
  *
  * Turns queries into filters for the nodes' index of the audit log, and checks that a block which
  * the index has excluded has no match.
+ *
+ * Without any filter, a search reads and verifies every block. With filters, it relies on the index
+ * for the blocks that it never sees. It can check only the excluded blocks that it receives anyway,
+ * such as the one before each match.
  */
 #include "base/check.h"
 #include "node/report/audit_log.h"
@@ -24,6 +28,7 @@ void audit_log_select(struct audit_log *log, const struct sr_audit_query *query)
     add_filter(log, query, query->operation, query->since_ms);
     log->queries[log->query_count++] = *query;
     if (query->since_ms != 0 && sr_audit_query_includes_watchers(query)) {
+        /* A watcher from before the period may still have been open in it. */
         add_filter(log, query, "watch", 0);
     }
 }

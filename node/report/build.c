@@ -4,6 +4,10 @@
  *
  * It reads the audit log, the policy, and the permissions once, and then builds each section as
  * JSON. All of its calls are open to the role audit.
+ *
+ * A report is evidence for an auditor, and is needed most when something is broken. So building it
+ * never fails. A call that fails becomes a finding in each section that depends on it, and the
+ * other sections are built as usual.
  */
 #include "node/report/report.h"
 
@@ -84,6 +88,8 @@ static enum report_result build_sections(struct report *report, json_t *document
     unsigned counts[REPORT_RESULT_COUNT] = {0};
     json_t *sections = json_array();
     for (size_t i = 0; i < sizeof(questions) / sizeof(questions[0]); i++) {
+        /* These questions do not apply. Their sections would have no evidence, and so would make
+         * the entire report "not verifiable". */
         if ((questions[i].build == report_record_access && report->query.key == NULL) ||
             (questions[i].build == report_issuers && !report_covers_issuers(report))) {
             continue;

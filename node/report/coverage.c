@@ -2,11 +2,16 @@
  *
  * Searches the copies of the audit log, and finds the gaps that depend on a whole copy or on the
  * period of a query. storage/audit/coverage.c finds those that single entries show.
+ *
+ * A node whose clock was wrong has dated entries outside the period in which they were made, and a
+ * search by time would silently omit them. The order of the log is reliable, so this file compares
+ * it with the times. If the index may have excluded such entries, the log is read a second time.
  */
 #include "node/report/audit_log.h"
 
 #include <string.h>
 
+#include "base/check.h"
 #include "base/clock.h"
 
 /* A query without a period covers the time from the oldest unexpired entry to the head. */
@@ -33,7 +38,7 @@ static void add_ends(struct sr_audit_coverage *coverage, const struct sr_audit_c
 struct search {
     const struct sr_audit_query *filter;
     struct sr_audit_coverage *coverage;
-    const struct audit_log *log;
+    struct audit_log *log;
     sr_audit_each *each;
     void *arg;
     uint64_t now_ms;
@@ -67,6 +72,7 @@ static void add_misdated(struct search *search, const struct sr_audit_entry *ent
     }
     search->is_disordered |= sr_audit_query_is_disordered(query, time_ms, search->highest_ms);
     search->highest_ms = time_ms > search->highest_ms ? time_ms : search->highest_ms;
+    /* One entry from the future would otherwise make all later ones look misdated. */
     if (time_ms > search->latest_ms && time_ms <= search->now_ms + SR_AUDIT_DISORDER_MS_MAX) {
         search->latest_ms = time_ms;
     }
@@ -77,6 +83,9 @@ static void search_entry(void *arg, const struct sr_audit_entry *entry)
     struct search *search = arg;
     sr_audit_coverage_add_entry(search->coverage, entry);
     add_misdated(search, entry);
+    if (search->log->unbroken_since_ms == 0) {
+        search->log->unbroken_since_ms = entry->time_ms;
+    }
     if (search->each != NULL && sr_audit_query_matches(search->filter, entry)) {
         search->each(search->arg, entry);
     }
@@ -90,6 +99,7 @@ static int search_block(void *arg, const struct sr_audit_block *block, struct sr
     for (; search->unreadable < count && list[search->unreadable].last < block->end.number;
          search->unreadable++) {
         sr_audit_coverage_skip(search->coverage, SR_AUDIT_GAP_MOVED);
+        search->log->unbroken_since_ms = 0;
     }
     return sr_audit_block_each(block, search_entry, arg, err);
 }
@@ -100,11 +110,13 @@ int audit_log_search(struct audit_log *log, const struct sr_audit_query *filter,
 {
     struct search search = {filter, coverage, log, each, arg, .now_ms = sr_clock_wall_ms()};
     SR_TRY(audit_log_verify(log, search_block, &search, err));
+    sr_check(log->count > 0);
     const struct sr_audit_copy *newest = log->copies[0];
     bool is_partial = false;
     bool omits_moved = true;
     for (size_t i = 0; i < log->count; i++) {
         is_partial |= log->copies[i]->is_partial;
+        /* One copy with the moved entries is enough. */
         omits_moved &= sr_audit_checkpoint_omits_moved(&log->copies[i]->checkpoint);
         newest = log->copies[i]->at.number > newest->at.number ? log->copies[i] : newest;
     }
@@ -114,6 +126,7 @@ int audit_log_search(struct audit_log *log, const struct sr_audit_query *filter,
             log->warn("a node's clock was wrong: searching again for misdated entries");
         }
         *coverage = (struct sr_audit_coverage){.query = coverage->query};
+        /* This pass has no callback, or the caller would get each match twice. */
         search = (struct search){filter, coverage, log, .now_ms = search.now_ms};
         /* An index page with a future time does not show its `latest_ms`, so it is read in full. */
         audit_log_select_any_time(log, search.now_ms + SR_AUDIT_DISORDER_MS_MAX);

@@ -61,6 +61,7 @@ static enum report_result add_decryption_keys(struct report *report, json_t *row
                                               json_t *classic_keys,
                                               const Strongroom__V1__KeyListResponse *list)
 {
+    /* This stays if the member has not responded. */
     enum report_result result = REPORT_NOT_VERIFIABLE;
     for (size_t i = 0; list != NULL && i < list->n_keys; i++) {
         const Strongroom__V1__Key *key = list->keys[i];
@@ -123,6 +124,7 @@ void report_encryption(struct report *report)
             add_decryption_keys(report, rows, classic_keys, report_list_keys(report, i, true));
         report_add_name(members[result], sr_bytes_of(member_name(report->members->members[i])));
     }
+    /* The conclusion starts with the worst result. */
     for (size_t i = REPORT_NOT_MET; i >= REPORT_PROVED; i--) {
         if (json_object_size(members[i]) > 0) {
             report_conclude(report, "%s for %s: %s.", conclusions[i].conclusion,

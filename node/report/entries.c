@@ -3,6 +3,16 @@
  * Reads the audit log for the compliance report. One pass verifies the log, and sorts the entries
  * of the period into topics. A table keeps only the newest entries of its topic, but the counts
  * include all.
+ *
+ * The pass takes these steps:
+ *
+ *   1. Each topic adds a filter, so that the nodes return only the blocks that the report needs.
+ *   2. The copies of all members are read and compared (audit_log.c).
+ *   3. Each entry is decoded once, and goes to its topics, to history.c, and to attestation.c.
+ *
+ * A pass that fails has counted a part of the log. So each attempt starts from nothing, and the
+ * results may be used only if log_err has SR_OK. The caller of report_check_audit_coverage learns
+ * that, and the functions that add a table or a count check it themselves.
  */
 #include <ctype.h>
 #include <inttypes.h>
@@ -156,16 +166,19 @@ static void add_row(struct report_entries *found, const struct sr_audit_entry *e
     }
 }
 
-/* Whether a second person has decided the removal that @event carries out. Apply writes the detail
- * `approver` only for one who is not the requester. */
-static bool shows_two_people(const struct report *report, const struct sr_audit_event *event)
+/* Adds the subject of @event to a set of @found, unless a second person has decided the removal
+ * that it carries out. Apply writes the detail `approver` only for one who is not the requester. */
+static void check_two_people(const struct report *report, const struct sr_audit_event *event,
+                             struct report_entries *found)
 {
     json_t *names = json_object();
     report_add_earlier_actors(report, event, names);
     report_add_actors(event, names);
-    size_t people = report_count_people(names);
+    if (report_count_people(names) < 2 && !sr_audit_event_has(event, SR_AUDIT_MARK_APPROVER)) {
+        bool is_unknown = json_object_get(names, REPORT_UNKNOWN_ACTOR) != NULL;
+        report_add_name(is_unknown ? found->undecidable : found->unapproved, event->subject);
+    }
     json_decref(names);
-    return people >= 2 || sr_audit_event_has(event, SR_AUDIT_MARK_APPROVER);
 }
 
 static void add_entry(struct report *report, enum report_topic topic,
@@ -174,14 +187,16 @@ static void add_entry(struct report *report, enum report_topic topic,
     struct report_entries *found = &report->found[topic];
     add_row(found, event->entry, report->table_bytes_max);
     found->rejected_count += event->is_denial;
+    /* The table lists attempts too, but a conclusion must not count a rejected request as an
+     * event. */
     if ((!event->is_denial || topics[topic].query.only_denied) &&
         (topics[topic].is_effective == NULL || topics[topic].is_effective(event))) {
         found->effective_count++;
         found->last_ms = event->entry->time_ms;
         report_add_earlier_actors(report, event, found->actors);
         report_add_actors(event, found->actors);
-        if (topics[topic].needs_two_people && !shows_two_people(report, event)) {
-            report_add_name(found->unapproved, event->subject);
+        if (topics[topic].needs_two_people) {
+            check_two_people(report, event, found);
         }
         report_add_name(found->subjects, event->subject);
     }
@@ -202,6 +217,8 @@ static void classify_entry(void *arg, const struct sr_audit_entry *entry)
             add_entry(report, topic, &event);
         }
     }
+    /* This must follow the topics, because it forgets the requester of an erasure that has
+     * ended. */
     report_follow_event(report, &event);
     report_follow_attestations(report, &event);
 }
@@ -219,6 +236,7 @@ static uint64_t history_since_ms(const struct report *report)
 /* Discards the results of an earlier attempt. SR_AGAIN: a move or a prune has overtaken it. */
 static int read_log(struct report *report)
 {
+    /* The excluded members must outlast the attempt, or a failing one would be queried forever. */
     struct sr_buf excluded = SR_TAKE(report->log.excluded);
     audit_log_close(&report->log);
     report->log = (struct audit_log){
@@ -229,7 +247,8 @@ static int read_log(struct report *report)
         report->found[i] = (struct report_entries){.rows = json_array(),
                                                    .actors = report_new_names(report),
                                                    .subjects = report_new_names(report),
-                                                   .unapproved = report_new_names(report)};
+                                                   .unapproved = report_new_names(report),
+                                                   .undecidable = report_new_names(report)};
         struct sr_audit_query query = query_of(report, i);
         if (is_searched(&query) && !topics[i].needs_no_filter) {
             audit_log_select(&report->log, &query);
@@ -240,6 +259,7 @@ static int read_log(struct report *report)
                                                             .since_ms = history_since_ms(report)});
     SR_TRY(audit_log_add_members(&report->log, report->source, &report->log_err));
     audit_log_add_moved(&report->log, report->node);
+    /* The query is empty, because the topics and the history each apply their own. */
     return audit_log_search(&report->log, &(struct sr_audit_query){0}, &report->coverage,
                             classify_entry, report, &report->log_err);
 }
@@ -256,6 +276,7 @@ static int read_log_with_retries(struct report *report)
 void report_read_audit(struct report *report)
 {
     struct audit_log *log = &report->log;
+    report_read_requesters(report);
     int status = read_log_with_retries(report);
     /* One member must not withhold the evidence of the others, so each round excludes one that has
      * failed. Corruption is evidence itself, and is never excluded. */
@@ -264,6 +285,7 @@ void report_read_audit(struct report *report)
         status = read_log_with_retries(report);
     }
     report->log_err.status = status;
+    /* Without the history, the sections would name the wrong people, or miss requests. */
     if (status == SR_OK && report->history.is_incomplete) {
         (void)sr_err_set(&report->log_err, SR_LIMIT,
                          "it has more than %zu unfinished requests at one time, which only "
@@ -324,6 +346,8 @@ bool report_check_audit_coverage(struct report *report)
         report_not_met(report, "Set audit.enabled in the policy.",
                        "The audit log is disabled: nothing is recorded.");
     }
+    /* The later kinds concern only some queries, and their sections check them. A disabled log is a
+     * failed control, while the other gaps are only missing evidence. */
     for (enum sr_audit_gap gap = 0; gap < SR_AUDIT_GAP_READS; gap++) {
         (void)report_check_gap(
             report, gap, gap == SR_AUDIT_GAP_DISABLED ? REPORT_NOT_MET : REPORT_NOT_VERIFIABLE);
@@ -347,6 +371,7 @@ bool report_check_audit_coverage(struct report *report)
 static void add_option(struct sr_buf *command, const char *option, const char *value)
 {
     SR_AUTO(sr_buf_close) struct sr_buf word = {0};
+    /* A reader will paste the command into a shell, and a key can have any characters. */
     for (const char *at = value; *at != 0; at++) {
         char escape[5] = {*at};
         if ((uint8_t)*at > 127 || (!isalnum(*at) && strchr("/.,:_-", *at) == NULL)) {

@@ -2,6 +2,11 @@
  *
  * Builds the report section on erasure: which subjects were erased, and where their keys or values
  * may still exist.
+ *
+ * The path of an erasure is in docs/erasure-path.md. The counts in the erasure state show only that
+ * the current and the known former key holders have destroyed their keys. So this section also
+ * looks for what can outlast a complete erasure: values from before their pattern in backups,
+ * indexed values under an old data key, and the subject keys of a superseded cluster.
  */
 #include <inttypes.h>
 #include <string.h>
@@ -73,6 +78,7 @@ static void add_residue(struct report *report, json_t *rows, const char *member,
     if (!key->has_erased_values) {
         return;
     }
+    /* A key that is no longer active is already being replaced. */
     bool is_on_time = *key->blocked_reason == 0 &&
                       (strcmp(key->state, "active") != 0 || key->due_ms > report->now_ms);
     report_add_row(rows, "{so so so}", "member", report_json_text(member), "state",
@@ -109,6 +115,7 @@ static void move_held(struct hold_listing *listing, const Strongroom__V1__LegalH
     void *at = json_object_iter(listing->unheld);
     while (at != NULL) {
         const char *subject = json_object_iter_key(at);
+        /* The iterator advances before the test, because that may delete the current entry. */
         size_t size = json_object_iter_key_len(at);
         at = json_object_iter_next(listing->unheld, at);
         if (size >= prefix.size &&
@@ -122,6 +129,8 @@ static void move_held(struct hold_listing *listing, const Strongroom__V1__LegalH
 static void add_hold(void *arg, const Strongroom__V1__LegalHold *hold)
 {
     struct hold_listing *listing = arg;
+    /* This also applies to the holds without a row. Otherwise a full table would make a request
+     * look as if its hold had been released. */
     move_held(listing, hold);
     listing->count++;
     if (listing->bytes_max > 0 && listing->bytes > listing->bytes_max) {

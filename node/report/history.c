@@ -6,8 +6,13 @@
  * earlier, and the policy that the report shows may have been set later. So this file gets the
  * entries of REPORT_HISTORY_OPERATIONS from REPORT_HISTORY_DAYS before the period to the present,
  * oldest first.
+ *
+ * It keeps only what is unfinished: the requesters of erasures, the confirmers of actions that
+ * wait, open emergency accesses, and the requests that a hold has canceled. A node limits their
+ * number. Beyond that limit, the history stops, and the report treats the log as unread.
  */
 #include "node/report/report.h"
+#include "storage/erasure/subject_table.h"
 
 static const struct {
     const char *path; /* or its start */
@@ -31,6 +36,7 @@ void report_reset_history(struct report *report)
         .earlier_emergencies = report_new_names(report),
         .canceled = report_new_names(report),
         .canceled_by_holds = report_new_names(report),
+        .later_releases = report_new_names(report),
         .empty_erasures = report_new_names(report),
         .unmarked_purges = report_new_names(report),
     };
@@ -65,6 +71,7 @@ static json_t *map_get(const json_t *map, struct sr_bytes key)
 /* Takes ownership of @value. */
 static void map_set(json_t *map, struct sr_bytes key, json_t *value)
 {
+    /* A subject need not be UTF-8, and the checking function would drop it. */
     json_object_setn_new_nocheck(map, key_text(key), key.size, value);
 }
 
@@ -180,6 +187,12 @@ void report_add_earlier_actors(const struct report *report, const struct sr_audi
 {
     json_t *earlier = NULL;
     if (event->type == SR_AUDIT_EVENT_ERASURE_CONFIRMATION) {
+        /* The request can be older than the history, which would take a repetition for it. */
+        const char *requester = report_registered_requester(report, event);
+        if (requester != NULL) {
+            report_add_name(names, sr_bytes_of(requester));
+            return;
+        }
         earlier = map_get(report->history.requesters, event->subject);
     } else if (event->type == SR_AUDIT_EVENT_ACTION_FINISH && event->action.size > 0) {
         earlier = map_get(report->history.confirmers, event->action);
@@ -187,7 +200,7 @@ void report_add_earlier_actors(const struct report *report, const struct sr_audi
         return;
     }
     if (earlier == NULL) {
-        report_add_name(names, sr_bytes_of("an identity whose entry was not found"));
+        report_add_name(names, sr_bytes_of(REPORT_UNKNOWN_ACTOR));
     }
     for (void *at = json_object_iter(earlier); at != NULL;
          at = json_object_iter_next(earlier, at)) {
@@ -219,6 +232,7 @@ static void follow_erasure(struct report *report, const struct sr_audit_event *e
 {
     struct report_history *history = &report->history;
     struct sr_bytes subject = event->subject;
+    /* Any later step shows that the request has been made again, or has been decided. */
     map_remove(history->canceled_by_holds, subject);
     if (event->type == SR_AUDIT_EVENT_ERASURE_REQUEST) {
         remember_actors(history->requesters, subject, event);
@@ -267,20 +281,40 @@ static void add_removal(struct report_history *history, const struct sr_audit_ev
     }
 }
 
+/* A release needs a hold, so each step of one shows that the hold still existed. */
+static void follow_release(struct report *report, const struct sr_audit_event *event)
+{
+    uint8_t id[SR_SUBJECT_ID_BYTES];
+    if (sr_audit_event_has(event, SR_AUDIT_MARK_RELEASE_HOLD) && !is_in_period(report, event)) {
+        report_subject_id(event->subject, id);
+        map_set(report->history.later_releases, (struct sr_bytes){id, sizeof(id)}, json_null());
+    }
+}
+
 static bool exceeds_limit(const struct report *report)
 {
     const struct report_history *history = &report->history;
     size_t count = json_object_size(history->requesters) + json_object_size(history->confirmers) +
                    json_object_size(history->canceled_by_holds) +
-                   json_object_size(history->open_emergencies);
+                   json_object_size(history->open_emergencies) +
+                   json_object_size(history->later_releases);
     return report->unfinished_max > 0 && count > report->unfinished_max;
+}
+
+/* A request for a held subject has the outcome SUBJECT_HELD, but enters the register. */
+static bool has_effect(const struct sr_audit_event *event)
+{
+    return event->is_applied || (event->type == SR_AUDIT_EVENT_ERASURE_REQUEST &&
+                                 sr_audit_event_has(event, SR_AUDIT_MARK_AWAITS));
 }
 
 void report_follow_event(struct report *report, const struct sr_audit_event *event)
 {
     struct report_history *history = &report->history;
     history->is_incomplete |= exceeds_limit(report);
-    if (history->is_incomplete || !event->is_applied ||
+    /* The index also returns other operations, which happen to share a block with a match. They are
+     * ignored, so that the result does not depend on the boundaries of blocks. */
+    if (history->is_incomplete || !has_effect(event) ||
         !sr_audit_operations_match(REPORT_HISTORY_OPERATIONS,
                                    event->entry->fields[SR_AUDIT_OPERATION])) {
         return;
@@ -292,9 +326,12 @@ void report_follow_event(struct report *report, const struct sr_audit_event *eve
     } else {
         follow_action(history, event);
     }
+    /* What follows is about the period, or the time since. A change of the policy after the period
+     * counts too, because the report shows the current policy. */
     if (event->entry->time_ms < report->query.since_ms) {
         return;
     }
+    follow_release(report, event);
     if (is_in_period(report, event) && sr_audit_event_removes_records(event)) {
         add_removal(history, event);
     } else if (sr_audit_event_sets_policy(event)) {

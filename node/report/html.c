@@ -160,6 +160,8 @@ static void format_cell(const json_t *row, const char *column, struct sr_buf *ou
     SR_AUTO(sr_buf_close) struct sr_buf raw = {0};
     report_format_value(report_cell(row, column), &raw);
     sr_buf_clear(out);
+    /* This makes control characters and invalid UTF-8 visible. print_bytes then escapes the
+     * markup. */
     sr_escape(sr_buf_bytes(&raw), false, out);
 }
 

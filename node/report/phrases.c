@@ -2,6 +2,10 @@
  *
  * Formats the numbers, dates, and names in the sentences of the compliance report. The report owns
  * the results, so that one sentence can use several.
+ *
+ * A set of names is a JSON object whose values are null. Names come from clients, so a set limits
+ * their number and their length. A full set ignores further names, and its sentence has "at
+ * least".
  */
 #include <inttypes.h>
 
@@ -59,6 +63,8 @@ json_t *report_new_names(struct report *report)
 void report_add_name(json_t *names, struct sr_bytes name)
 {
     if (json_object_size(names) < REPORT_ENTRIES_MAX) {
+        /* The cut can split a character, and a key need not be text at all. Jansson would reject
+         * such a name, so it is escaped. */
         json_t *text =
             report_json_bytes(name.data, name.size < NAME_BYTES_MAX ? name.size : NAME_BYTES_MAX);
         json_object_set_new(names, json_string_value(text), json_null());

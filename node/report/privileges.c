@@ -29,6 +29,12 @@ static void add_certificate_paths(json_t *rows, const Strongroom__V1__TlsStatusR
                      strcmp(port->name, "peer") == 0
                          ? "act as a member, and receive all records unaudited"
                          : "act as any identity that cluster.public_keys does not bind");
+            if (strcmp(port->name, "peer") == 0) {
+                add_path(rows, "administrator with a node's certificate and key",
+                         port->cas[k]->subject,
+                         "add a member, which receives all records; a removed member's certificate "
+                         "serves until it is revoked or expires");
+            }
         }
     }
 }
@@ -40,6 +46,7 @@ static void list_other_paths(struct report *report)
     for (size_t i = 0; i < report->members->n_members; i++) {
         const Strongroom__V1__TlsStatusResponse *tls =
             report_call_member(report, i, SR_METHOD_NODE_TLS_STATUS, NULL);
+        /* A member that has just failed would only get a second finding. */
         const Strongroom__V1__KeyListResponse *keys =
             tls == NULL ? NULL : report_list_keys(report, i, false);
         if (tls != NULL) {
@@ -118,6 +125,7 @@ static void check_two_person_rule(struct report *report)
     unsigned active_count = 0;
     for (unsigned i = 0; i < policy->cluster.administrators_count; i++) {
         const char *name = policy->cluster.administrators[i];
+        /* The policy can still list a revoked administrator, who cannot review anything. */
         if (access_is_revoked(access, name)) {
             continue;
         }
@@ -146,6 +154,7 @@ static void check_two_person_rule(struct report *report)
                        "policy, or destroy a key at once.");
         return;
     }
+    /* The current policy is sound, but the report is also about its period. */
     if (report->history.lacked_grace_period) {
         report_not_met(report,
                        "Review the changes of that time, and report on the rest with --since.",
@@ -167,7 +176,7 @@ void report_privileges(struct report *report)
     if (!report->access->state->enabled && report->policy.cluster.administrators_count == 0) {
         report_conclude(report, "Every client with a certificate.");
     }
-    json_t *rows = report_add_table(report, "Privileges", "strongroom auth describe");
+    json_t *rows = report_add_table(report, "Privileges", "strongroom access describe");
     access_add_privilege_rows(report->access, rows);
     for (size_t i = 0; i < report->members->n_members; i++) {
         add_privileges_at(report, rows, report->members->members[i]);

@@ -90,6 +90,7 @@ static struct copies find_copies(struct report *report,
             const Strongroom__BackupEntry *entry = status->catalog->entry[k];
             has_backup |= entry->missing_ms == 0 && strcmp(entry->target, target->name) == 0;
         }
+        /* A target that is only configured, or has lost its backups, would restore nothing. */
         if (has_backup) {
             copies.list[copies.count++] =
                 (struct copy){.name = target->name,
@@ -150,6 +151,7 @@ static void check_copies(struct report *report, const struct copies *copies)
                         copy->region != NULL ? copy->region : "an unknown region",
                         report_date(report, copy->restorable_until_ms));
     }
+    /* Of buckets in two regions, at least one is outside the primary region, whatever its name. */
     if (has_remote_copy || json_object_size(regions) > 1) {
         report_prove(report, "A bucket outside the primary region has a backup. The regions are as "
                              "the operator has declared them.");

@@ -2,6 +2,9 @@
  *
  * Renders the compliance report as JSON, and selects the cells, columns, and findings that the
  * other formats show. Cells come from clients, so each format must escape them.
+ *
+ * Every format is rendered from the JSON form alone, so the formats cannot disagree. A table has no
+ * declared columns: they are the keys of its rows, in the order of their first use.
  */
 #include "node/report/render.h"
 
@@ -34,6 +37,7 @@ void report_format_value(json_t *value, struct sr_buf *out)
         (void)snprintf(number, sizeof(number), "%lld", json_integer_value(value));
         text = number;
     }
+    /* Jansson treats a value of another type as empty, so only the part for this type adds text. */
     sr_buf_append(out, text, strlen(text));
     sr_buf_append(out, json_string_value(value), json_string_length(value));
     for (size_t i = 0; i < json_array_size(value); i++) {

@@ -76,9 +76,10 @@ struct report_entries {
     /* The rest is about the entries that took effect; for failed logins, about all. */
     uint64_t effective_count;
     uint64_t last_ms;
-    json_t *actors;     /* a set of names */
-    json_t *subjects;   /* likewise: the first key or prefix of each entry */
-    json_t *unapproved; /* of those, the ones whose entry shows fewer than two people */
+    json_t *actors;      /* a set of names */
+    json_t *subjects;    /* likewise: the first key or prefix of each entry */
+    json_t *unapproved;  /* of those, the ones whose entry shows fewer than two people */
+    json_t *undecidable; /* and the ones that show fewer only because an entry was not found */
 };
 
 /* The parts of the policy on which a section's claim about the past depends. */
@@ -103,6 +104,9 @@ struct report_history {
     struct report_changes changes[REPORT_SETTING_COUNT];
     /* Its keys are the subjects whose last request for erasure a hold has canceled, at any time. */
     json_t *canceled_by_holds;
+    /* Its keys are the IDs of the subjects and prefixes with a release of a hold after the period.
+     */
+    json_t *later_releases;
     /* For each attestation, a set of names: who has changed it last in this cluster. */
     json_t *attesters[SR_ATTESTED_COUNT];
 
@@ -147,6 +151,7 @@ struct report {
     struct sr_audit_coverage coverage;
     struct report_entries found[REPORT_TOPIC_COUNT];
     struct report_history history;
+    json_t *registered_requesters; /* see report_read_requesters */
     const Strongroom__V1__PolicyState *policy_state;
     struct sr_policy policy;
     struct sr_err policy_err;
@@ -242,6 +247,9 @@ const char *report_names(struct report *report, json_t *names);
 
 /* ---- actors.c ---- */
 
+/* Takes the place of an actor whose entry the report has not read. It never counts as a person. */
+#define REPORT_UNKNOWN_ACTOR "an identity whose entry was not found"
+
 /* Adds the requester of a pending action, and the caller as proto/author.h names it. */
 void report_add_actors(const struct sr_audit_event *event, json_t *names);
 /* Returns how many of the @names that report_add_actors has added are people. */
@@ -289,6 +297,16 @@ const Strongroom__V1__KeyListResponse *report_list_keys(struct report *report, s
                                                         bool locates);
 
 /* ---- requests.c ---- */
+
+/* Writes the SR_SUBJECT_ID_BYTES by which the register identifies @subject to @out. */
+void report_subject_id(struct sr_bytes subject, uint8_t *out);
+/* Reads from the register who has requested the erasures that were confirmed in the period. If that
+ * fails, or there are more than report.unfinished_max, some stay unknown. */
+void report_read_requesters(struct report *report);
+/* Returns who has requested the erasure that the confirmation @event carries out, or NULL if the
+ * register has not shown that. The result belongs to @report. */
+const char *report_registered_requester(const struct report *report,
+                                        const struct sr_audit_event *event);
 
 /* Adds the requests for erasure in @status that are undecided or late. Returns how many erasures
  * are incomplete, but still within their deadline. */

@@ -2,15 +2,102 @@
  *
  * Reports the register of erasures (decision 0401), as a part of the section on erasure. The
  * register is kept forever and survives takeovers, so none of this depends on the audit log.
+ *
+ * A request is graded by its deadline, whether it is open or closed. Its subject is named only
+ * while the register has the name. The closed requests are therefore listed by the IDs of their
+ * subjects.
+ *
+ * The register also names the requester of a confirmed erasure for the sections that use the audit
+ * log, because a hold can put any time between the two entries (decision 0495).
  */
 #include <inttypes.h>
 #include <string.h>
 
+#include "base/check.h"
 #include "base/hex.h"
 #include "node/report/report.h"
+#include "storage/encryption/curves.h"
 #include "storage/erasure/subject_table.h"
 
 #define STATE(NAME) STRONGROOM__ERASURE_RECORD__STATE__##NAME
+
+/* ---- The requesters of confirmed erasures ---- */
+
+/* A subject can have several requests, so the time of the confirmation is a part of the key. */
+#define CONFIRMATION_KEY_BYTES (SR_SUBJECT_ID_BYTES + sizeof(uint64_t))
+
+void report_subject_id(struct sr_bytes subject, uint8_t *out)
+{
+    uint8_t digest[SR_SHA256_BYTES];
+    sr_check(sr_sha256(subject, digest, NULL) == SR_OK);
+    memcpy(out, digest, SR_SUBJECT_ID_BYTES);
+}
+
+static void confirmation_key(const uint8_t id[SR_SUBJECT_ID_BYTES], uint64_t time_ms,
+                             char out[CONFIRMATION_KEY_BYTES])
+{
+    memcpy(out, id, SR_SUBJECT_ID_BYTES);
+    memcpy(out + SR_SUBJECT_ID_BYTES, &time_ms, sizeof(time_ms));
+}
+
+static uint64_t period_end_ms(const struct report *report)
+{
+    return report->query.until_ms != 0 ? report->query.until_ms : UINT64_MAX;
+}
+
+static void add_requester(void *arg, const Strongroom__ErasureRecord *record)
+{
+    struct report *report = arg;
+    const Strongroom__ErasureStep *step = record->destruction;
+    char key[CONFIRMATION_KEY_BYTES];
+    bool is_full = report->unfinished_max > 0 &&
+                   json_object_size(report->registered_requesters) >= report->unfinished_max;
+    if (is_full || record->request == NULL || record->request->author[0] == 0 ||
+        record->subject_id.len != SR_SUBJECT_ID_BYTES || step == NULL || step->author[0] == 0 ||
+        step->time_ms < report->query.since_ms || step->time_ms > period_end_ms(report)) {
+        return;
+    }
+    confirmation_key(record->subject_id.data, step->time_ms, key);
+    json_object_setn_new_nocheck(report->registered_requesters, key, sizeof(key),
+                                 json_string_nocheck(record->request->author));
+}
+
+void report_read_requesters(struct report *report)
+{
+    Strongroom__V1__ErasureStatusRequest request = STRONGROOM__V1__ERASURE_STATUS_REQUEST__INIT;
+    SR_AUTO(sr_buf_close) struct sr_buf after = {0};
+    struct sr_err err = {0}; /* the section on erasure makes these calls too, and reports errors */
+    SR_AUTO_PTR(report_source_close)
+    struct report_source *node = report->source->operations->open_responder(report->source);
+    report->registered_requesters = report_new_names(report);
+    /* The open requests come first, so that one which closes in between is not missed. */
+    do {
+        request.requests_after = sr_binary_from(sr_buf_bytes(&after));
+        const Strongroom__V1__ErasureStatusResponse *page =
+            report_source_call(node, SR_METHOD_ERASURE_STATUS, &request.base, &err);
+        if (page == NULL) {
+            return;
+        }
+        for (size_t i = 0; i < page->n_requests; i++) {
+            add_requester(report, page->requests[i]);
+        }
+        sr_buf_clear(&after);
+        sr_buf_append(&after, page->next_requests_after.data, page->next_requests_after.len);
+    } while (after.size > 0);
+    (void)report_each_closed_request(node, add_requester, report, &err);
+}
+
+const char *report_registered_requester(const struct report *report,
+                                        const struct sr_audit_event *event)
+{
+    uint8_t id[SR_SUBJECT_ID_BYTES];
+    char key[CONFIRMATION_KEY_BYTES];
+    report_subject_id(event->subject, id);
+    confirmation_key(id, event->entry->time_ms, key);
+    return json_string_value(json_object_getn(report->registered_requesters, key, sizeof(key)));
+}
+
+/* ---- Deadlines ---- */
 
 enum timeliness {
     IN_TIME,
@@ -18,22 +105,54 @@ enum timeliness {
     LATE
 };
 
+/* Whether a hold can have suspended @record at the end of the period. The register has only the
+ * present state, so the audit log supplies the releases since then. */
+static bool may_have_been_held(const struct report *report, const Strongroom__ErasureRecord *record)
+{
+    const json_t *releases = report->history.later_releases;
+    if (record->state == STATE(SUSPENDED) ||
+        (report->query.until_ms != 0 && report->log_err.status != SR_OK) ||
+        json_object_getn(releases, (const char *)record->subject_id.data, record->subject_id.len) !=
+            NULL) {
+        return true;
+    }
+    /* A hold can also be on a prefix of the subject. */
+    for (size_t size = 1; json_object_size(releases) > 0 && size < record->subject.len; size++) {
+        uint8_t id[SR_SUBJECT_ID_BYTES];
+        report_subject_id((struct sr_bytes){record->subject.data, size}, id);
+        if (json_object_getn(releases, (const char *)id, sizeof(id)) != NULL) {
+            return true;
+        }
+    }
+    return false;
+}
+
 /* Grades @record, which was still open at @time_ms. The register does not have the length of a
  * suspension. So a delay after one is neither graded nor hidden, unless the approval was long ago.
- */
-static enum timeliness timeliness_of(const Strongroom__ErasureRecord *record, uint64_t time_ms)
+ * What has followed a suspension counts only up to the end of the period (decision 0496). */
+static enum timeliness timeliness_of(const struct report *report,
+                                     const Strongroom__ErasureRecord *record, uint64_t time_ms)
 {
     if (record->deadline_ms == 0 || time_ms <= record->deadline_ms) {
         return IN_TIME;
     }
-    if (record->suspension == NULL || record->request == NULL ||
-        record->suspension->time_ms > record->deadline_ms ||
-        record->state == STATE(AWAITING_APPROVAL)) {
+    if (record->suspension == NULL || record->request == NULL) {
+        return LATE;
+    }
+    /* A legal hold outranks the deadline, but does not excuse the time before it was placed. */
+    if (record->suspension->time_ms > record->deadline_ms) {
+        bool is_held_throughout = record->suspension->time_ms < report->query.since_ms &&
+                                  may_have_been_held(report, record);
+        return is_held_throughout ? DELAYED : LATE;
+    }
+    /* Nor does it excuse a request that is free again, and that no one has decided. */
+    if (record->state == STATE(AWAITING_APPROVAL) && !may_have_been_held(report, record)) {
         return LATE;
     }
     uint64_t allowed_ms = record->deadline_ms - record->request->time_ms;
-    return record->approval != NULL && time_ms > record->approval->time_ms + allowed_ms ? LATE
-                                                                                        : DELAYED;
+    uint64_t graded_ms = time_ms < period_end_ms(report) ? time_ms : period_end_ms(report);
+    return record->approval != NULL && graded_ms > record->approval->time_ms + allowed_ms ? LATE
+                                                                                          : DELAYED;
 }
 
 static void add_undecided(json_t *rows, const Strongroom__ErasureRecord *record)
@@ -64,11 +183,8 @@ uint64_t report_open_requests(struct report *report,
             add_undecided(rows, record);
             awaiting += awaits;
         }
-        /* A legal hold outranks the deadline, but does not excuse the time before it was placed. */
-        enum timeliness timeliness = timeliness_of(record, report->now_ms);
-        bool is_held_throughout = record->state == STATE(SUSPENDED) && record->suspension != NULL &&
-                                  record->suspension->time_ms < report->query.since_ms;
-        if (timeliness == LATE && !is_held_throughout) {
+        enum timeliness timeliness = timeliness_of(report, record, report->now_ms);
+        if (timeliness == LATE) {
             report_add_name(late, sr_bytes_from(record->subject));
         } else if (timeliness != IN_TIME) {
             report_add_name(delayed, sr_bytes_from(record->subject));
@@ -89,6 +205,7 @@ uint64_t report_open_requests(struct report *report,
                        "Requests for erasure that are still open after their deadline: %s.",
                        report_names(report, late));
     }
+    /* A late request could be among the others. */
     if (status->next_requests_after.len > 0) {
         report_not_verifiable(report, "See `strongroom pending list`.",
                               "Only the first %zu open requests for erasure were examined.",
@@ -157,10 +274,10 @@ static void add_closed(void *arg, const Strongroom__ErasureRecord *record)
     struct closed_listing *listing = arg;
     const struct sr_audit_query *period = &listing->report->query;
     uint64_t time_ms = record->end->time_ms;
-    uint64_t until_ms = period->until_ms != 0 ? period->until_ms : UINT64_MAX;
+    uint64_t until_ms = period_end_ms(listing->report);
     /* A request that was closed after the period can have been overdue within it. */
     if (time_ms >= period->since_ms && record->deadline_ms < until_ms) {
-        enum timeliness timeliness = timeliness_of(record, time_ms);
+        enum timeliness timeliness = timeliness_of(listing->report, record, time_ms);
         listing->late += timeliness == LATE;
         listing->delayed += timeliness == DELAYED;
     }

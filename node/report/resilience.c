@@ -1,6 +1,10 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
  * Builds the report sections on restore tests and on the loss of a zone.
+ *
+ * Both use what the cluster has observed, and not what is configured. A target counts only if one
+ * of its backups was recently restored in a test, and a voter only if the leader reports it as
+ * healthy.
  */
 #include <inttypes.h>
 #include <string.h>
@@ -34,6 +38,7 @@ static void add_target(struct report *report, json_t *rows,
 {
     const Strongroom__BackupEntry *success = last_test(catalog, target->name, true);
     const Strongroom__BackupEntry *failure = last_test(catalog, target->name, false);
+    /* An earlier success must not hide a later failure. */
     if (failure != NULL && (success == NULL || failure->tested_ms > success->tested_ms)) {
         report_not_met(report, "Remove that cause, and run `strongroom backup create`.",
                        "The last restore test at %s failed: %s", target->name,
@@ -141,10 +146,11 @@ static void check_protection(struct report *report, const Strongroom__BackupChai
                        "The locks at %s are not renewed: %s", chain->target, chain->lock_failure);
     }
     if (chain->repaired_ms != 0 && chain->repaired_ms >= report->query.since_ms) {
-        report_not_met(
-            report, "Find out what deleted or changed it. The cluster stores it again by itself.",
-            "The target %s has lost the object %s, as found on %s.", chain->target,
-            chain->repaired_object, report_date(report, chain->repaired_ms));
+        report_not_met(report,
+                       "Find out what deleted or changed it. The cluster stores it again by "
+                       "itself, unless it is an inherited backup.",
+                       "The target %s has lost the object %s, as found on %s.", chain->target,
+                       chain->repaired_object, report_date(report, chain->repaired_ms));
     }
 }
 
@@ -171,7 +177,7 @@ void report_restore_tests(struct report *report)
     }
     report_conclude(report, "The incremental backups since a test are not verified.");
     report_note(report, "An incremental backup may have been deleted after its upload. `strongroom "
-                        "backup restore --dry-run` shows how far a restore reaches.");
+                        "takeover restore --dry-run` shows how far a restore reaches.");
     for (size_t i = 0; status->catalog != NULL && i < status->catalog->n_chain; i++) {
         check_chain(report, status, status->catalog->chain[i]);
         check_losses(report, status->catalog, status->catalog->chain[i]);
@@ -194,6 +200,7 @@ static bool add_zone(struct report *report, json_t *rows, const char *zone)
         if (strcmp(member->zone, zone) == 0 && member->role != STRONGROOM__V1__ROLE__STANDBY) {
             json_array_append_new(lost, report_json_text(member_name(member)));
         } else {
+            /* The quorum depends on all voters, but only the healthy ones can form it. */
             left += is_voter && member->up && member->caught_up && !member->rolled_back;
         }
     }
@@ -224,6 +231,7 @@ void report_zones(struct report *report)
     json_t *tolerated = report_new_names(report);
     json_t *needed = report_new_names(report);
     for (size_t i = 0; i < members->n_members; i++) {
+        /* Each zone is examined once, at its first member that is not a standby. */
         size_t first = 0;
         while (first < i &&
                (members->members[first]->role == STRONGROOM__V1__ROLE__STANDBY ||

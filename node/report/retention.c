@@ -41,12 +41,35 @@ static void list_record_periods(struct report *report, json_t *rows)
                     policy->storage.retention_count > 0 ? "Other history" : "History", history);
 }
 
+/* The policy's retention is only a minimum (decision 0406), so this also checks the oldest entry.
+ */
+static void list_audit_period(struct report *report, json_t *rows)
+{
+    uint64_t retention_ms = report->policy.audit.retention_ms;
+    uint64_t first_ms = report->log_err.status == SR_OK ? report->coverage.first_ms : 0;
+    const char *period = report_period(report, retention_ms);
+    add_period(
+        rows, "audit entries", "",
+        json_sprintf("%s; longer from the first one about a held or retained person", period));
+    if (first_ms == 0 || first_ms + retention_ms >= report->now_ms) {
+        report_conclude(report, "Audit log: %s.", period);
+        return;
+    }
+    report_conclude(report, "Audit log: %s, but entries since %s are kept beyond that.", period,
+                    report_date(report, first_ms));
+    /* Moved entries expire in groups, so any old log can exceed its retention by almost 1 %. */
+    if (first_ms + retention_ms + retention_ms / 100 < report->now_ms) {
+        report_event(report,
+                     "The audit log is kept beyond its retention. An entry that is about a held or "
+                     "retained person, or is unreadable, keeps all later ones, also those about "
+                     "erased people.");
+    }
+}
+
 static void list_other_periods(struct report *report, json_t *rows)
 {
     if (report->policy.audit.enabled) {
-        const char *period = report_period(report, report->policy.audit.retention_ms);
-        add_period(rows, "audit entries", "", json_string(period));
-        report_conclude(report, "Audit log: %s.", period);
+        list_audit_period(report, rows);
     }
     const struct sr_config_backup *backup = report->policy.backup;
     if (backup != NULL) {
@@ -138,6 +161,7 @@ static void list_unchecked_purges(struct report *report)
             "Purged after the period of the record, but possibly within that of its subject: %s.",
             report_names(report, keys));
     }
+    /* The set is full, so it may have ignored some. */
     if (json_object_size(purges) == REPORT_ENTRIES_MAX) {
         report_not_verifiable(report, "Report on a shorter period.",
                               "Only the first %d purged records were checked.", REPORT_ENTRIES_MAX);
@@ -164,6 +188,17 @@ static void check_changed_periods(struct report *report)
     }
 }
 
+static void check_undecidable(struct report *report, const struct report_entries *found)
+{
+    if (json_object_size(found->undecidable) > 0) {
+        report_not_verifiable(
+            report, "Find the earlier entries of each with `strongroom audit search --prefix`.",
+            "It is unknown whether two people have decided these, because an earlier entry was "
+            "not found: %s.",
+            report_names(report, found->undecidable));
+    }
+}
+
 /* An erasure after a shortened date does not count as early, so the reader must learn of those. */
 static void check_shortenings(struct report *report)
 {
@@ -175,6 +210,7 @@ static void check_shortenings(struct report *report)
             report_names(report, shortened->subjects));
         report_add_audit_entries(report, REPORT_TOPIC_SHORTENINGS);
     }
+    check_undecidable(report, shortened);
     if (json_object_size(shortened->unapproved) > 0) {
         report_not_verifiable(report, "Compare their reasons with your retention schedule.",
                               "No second person has decided these shorter dates: %s.",
@@ -193,6 +229,7 @@ static void check_unknown_retention(struct report *report)
         report,
         "Erased or purged while it was unknown whether the retention period had expired: %s.",
         report_names(report, unknown->subjects));
+    check_undecidable(report, unknown);
     if (json_object_size(unknown->unapproved) > 0) {
         report_not_verifiable(
             report,
@@ -211,6 +248,7 @@ static void check_early_removals(struct report *report)
         report_event(report, "Erased or purged before the retention period expired: %s.",
                      report_names(report, early->subjects));
     }
+    check_undecidable(report, early);
     if (json_object_size(early->unapproved) > 0) {
         report_not_met(report, "File the legal basis of each with this report.",
                        "Removed early without a second person: %s.",
@@ -248,5 +286,6 @@ void report_retention(struct report *report)
     check_shortenings(report);
     check_unknown_retention(report);
     list_unchecked_purges(report);
+    /* This comes last, because it adds its proof only if no other check has graded the section. */
     check_early_removals(report);
 }

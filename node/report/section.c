@@ -2,6 +2,11 @@
  *
  * Builds a section of the compliance report. A failed call becomes a finding, so that missing
  * information never yields the result "proved".
+ *
+ * The calls for one section are report_begin_section, any number of findings, conclusions, and
+ * tables, and report_end_section. The result is that of the most severe finding, so their order
+ * does not matter, and a proof cannot hide a fault. Sentences include names that clients have
+ * chosen, so they are escaped here, once for all sections.
  */
 #include <stdarg.h>
 #include <string.h>
@@ -35,6 +40,7 @@ json_t *report_begin_section(struct report *report, const char *id, const char *
 
 enum report_result report_end_section(struct report *report)
 {
+    /* Nothing was proved, for example because the section has returned early. */
     if (report->result == REPORT_NOTE) {
         report_not_verifiable(report, "Run the report again when `strongroom status` is healthy.",
                               "The cluster has returned no evidence.");
@@ -48,6 +54,7 @@ enum report_result report_end_section(struct report *report)
 
 void report_conclude(struct report *report, const char *format, ...)
 {
+    sr_check(report->section != NULL);
     char text[SENTENCE_BYTES_MAX];
     va_list arguments;
     va_start(arguments, format);
@@ -65,6 +72,7 @@ void report_add_finding(struct report *report, enum report_result result, const 
                         const char *format, ...)
 {
     sr_check((remedy != NULL) == (result > REPORT_ATTESTED));
+    sr_check(report->section != NULL && result < REPORT_RESULT_COUNT);
     char text[SENTENCE_BYTES_MAX];
     va_list arguments;
     va_start(arguments, format);
@@ -88,6 +96,7 @@ bool report_check_request(struct report *report, const struct sr_err *err)
 
 json_t *report_add_table(struct report *report, const char *title, const char *command)
 {
+    sr_check(report->section != NULL);
     json_t *rows = json_array();
     report_add_row(json_object_get(report->section, "tables"), "{ss ss so}", "title", title,
                    "command", command, "rows", rows);
@@ -121,6 +130,7 @@ void report_add_unique(json_t *list, json_t *item)
 json_t *report_json_bytes(const void *data, size_t size)
 {
     json_t *value = json_stringn(size > 0 ? data : "", size);
+    /* Jansson rejects invalid UTF-8, and a NULL cell would abort report_add_row. */
     return value != NULL ? value : escaped(data, size);
 }
 
@@ -158,8 +168,11 @@ const void *report_call(struct report *report, enum sr_method_id method,
 const void *report_call_member(struct report *report, size_t index, enum sr_method_id method,
                                const ProtobufCMessage *request)
 {
+    sr_check(index < report->members->n_members);
     struct report_member *node = &report->nodes[index];
     struct sr_err err = {0};
+    /* Several sections call each member, and each call to one that is down could wait for a
+     * timeout. */
     const void *response = node->source == NULL || node->has_failed
                                ? NULL
                                : report_source_call(node->source, method, request, &err);

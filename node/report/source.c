@@ -1,6 +1,10 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
  * Makes the calls to a source whose responses need a check, or have several pages.
+ *
+ * A response comes from a node, possibly of another release, and any of its nested messages can be
+ * absent. These functions check those that their callers dereference. A listing that fails has
+ * already visited some items, so its caller must not take those for the whole.
  */
 #include "node/report/source.h"
 
@@ -84,6 +88,7 @@ bool report_each_closed_request(struct report_source *source,
                 visit(arg, page->requests[i]);
             }
         }
+        /* The token is copied, because the next call invalidates this page. */
         sr_buf_clear(&token);
         sr_buf_append(&token, page->next_page_token.data, page->next_page_token.len);
     } while (token.size > 0);

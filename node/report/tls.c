@@ -1,13 +1,17 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
  * Builds the report section on TLS, from the settings and certificates that each member has loaded.
+ *
+ * The files on disk can differ from what a node uses, so each member is queried. Only a certificate
+ * that is due for renewal counts as expiring.
  */
 #include <string.h>
 
 #include "node/report/report.h"
+#include "proto/certificate/renewal.h"
 #include "proto/node.pb-c.h"
 
-/* A certificate that expires sooner does not meet the requirement. */
+/* A certificate that is due, and expires sooner, does not meet the requirement. */
 #define CERTIFICATE_DAYS_MIN 14
 #define PORT_NAME_BYTES      256
 
@@ -41,10 +45,10 @@ static void add_certificate(struct report *report, struct tls_tables *tables, co
                    "issuer", report_json_text(certificate->issuer), "expires",
                    report_json_time(expires_ms), "used", report_json_text(use), "sha256",
                    report_json_text(certificate->sha256));
-    uint64_t quarter_ms =
-        ((uint64_t)certificate->not_after - (uint64_t)certificate->not_before) * 250;
+    /* A certificate with a short life always has few days left, and that alone is no fault. */
+    int64_t notice_s = sr_certificate_notice_s(certificate->not_after - certificate->not_before);
     if (expires_ms < report->now_ms + CERTIFICATE_DAYS_MIN * REPORT_DAY_MS &&
-        expires_ms < report->now_ms + quarter_ms) {
+        expires_ms < report->now_ms + (uint64_t)notice_s * 1000) {
         report_not_met(report, "Renew it with `strongroom cert renew`.",
                        "The certificate %s has less than %d days left.", certificate->subject,
                        CERTIFICATE_DAYS_MIN);

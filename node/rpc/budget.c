@@ -10,6 +10,11 @@
  * a response must be read at that rate only under memory pressure. The rate is averaged over the
  * entire message, so a short pause is harmless. While the pressure lasts, the required rate doubles
  * each second up to a limit, so the slowest clients are aborted first and fast ones never.
+ *
+ * A request's bytes are counted in one place at a time: as arriving until its dispatch, and then as
+ * served or as read. A call records what it has added to each total, and takes back exactly that
+ * when it ends. The totals are shared by all loops, and are checked before they are changed without
+ * a lock, so the loops together can exceed a limit slightly.
  */
 #include "base/check.h"
 #include "base/clock.h"
@@ -99,6 +104,7 @@ static bool has_space(const struct rpc_call *call)
     const struct rpc_connection *connection = call->connection;
     bool under_pressure = held(&metrics_of(call)->arriving_bytes) > sr_budget(SR_BUDGET_BODIES) / 2;
     size_t allowed = under_pressure ? 0 : sr_budget(SR_BUDGET_CONNECTION_BODIES);
+    /* One message is always admitted, or one above the limit would wait forever. */
     return connection->large_bytes == 0 || connection->large_bytes + call->body_expected <= allowed;
 }
 
@@ -110,6 +116,7 @@ static void admit_body(struct rpc_call *call)
     size_t missing = GRPC_PREFIX_BYTES + call->body_expected - RPC_STREAM_WINDOW_BYTES;
     call->large_bytes = call->body_expected;
     connection->large_bytes += call->large_bytes;
+    /* The wait for the window was not the client's fault, so its rate is measured from here. */
     call->transfer_started_ns = sr_clock_monotonic_ns();
     call->received_before = connection->received_bytes;
     nghttp2_submit_window_update(connection->session, NGHTTP2_FLAG_NONE, call->stream_id,
@@ -122,6 +129,7 @@ void rpc_budget_expect(struct rpc_call *call)
     if (!is_large(call)) {
         return;
     }
+    /* A message must not overtake those that wait already. */
     if (call->connection->unadmitted_count == 0 && has_space(call)) {
         admit_body(call);
         return;
@@ -181,6 +189,8 @@ bool rpc_budget_can_dispatch(const struct rpc_call *call)
     size_t size = is_compressed ? loop->rpc->message_bytes_max : call->body.size;
     size_t served = held(&loop->rpc->metrics.served_bytes);
     size_t limit = sr_budget(SR_BUDGET_SERVED) / (rpc_is_unauthenticated(call->connection) ? 2 : 1);
+    /* With nothing else in service, any message is dispatched. inflated_bytes limits the decoding
+     * in one iteration of the loop, so that other connections get their turn. */
     return (size <= FREE_BYTES || served == 0 || served + size <= limit) &&
            (!needs_decoding || loop->inflated_bytes < SR_MESSAGE_BYTES_MAX);
 }
@@ -193,6 +203,10 @@ void rpc_budget_inflated(struct rpc_call *call, size_t size)
     connection->large_bytes -= call->large_bytes;
     connection->large_bytes += large;
     call->large_bytes = large;
+    /* A message can be complete while it still waits for its window, if the client has ignored flow
+     * control or overstated Content-Length. Admitting it later would count it a second time. */
+    connection->unadmitted_count -= call->unadmitted;
+    call->unadmitted = false;
 }
 
 void rpc_budget_dispatch(struct rpc_call *call)
@@ -242,6 +256,7 @@ void rpc_budget_release(struct rpc_call *call)
     call->read_bytes = 0;
     call->large_bytes = 0;
     call->unadmitted = false;
+    /* The flush admits the messages that now fit. */
     if (connection->unadmitted_count > 0) {
         rpc_connection_mark_dirty(connection);
     }
@@ -250,6 +265,8 @@ void rpc_budget_release(struct rpc_call *call)
 void rpc_budget_set_response(struct rpc_call *call, size_t size)
 {
     sr_gauge_add(&metrics_of(call)->response_bytes, (int64_t)size - (int64_t)call->response_bytes);
+    /* The quota changes only while nothing is counted, so bytes return to the one that was
+     * charged. */
     if (call->response_bytes == 0) {
         call->quota = call->call.responses;
     }
@@ -357,6 +374,7 @@ void rpc_budget_check(struct rpc_connection *connection, uint64_t now_ns)
     uint64_t head_ns = connection->receiving != NULL ? connection->receiving->call.started_ns
                        : connection->http1 != NULL   ? connection->http1->head_ns
                                                      : 0;
+    /* No other frame can arrive within a header block, so the entire connection is stuck. */
     if (head_ns != 0 && now_ns - head_ns > SR_HEAD_TIMEOUT_MS * UINT64_C(1000000)) {
         rpc_loop_log_client(connection->loop, "connection closed", address,
                             "timed out waiting for request headers");
@@ -470,6 +488,7 @@ bool rpc_budget_open_call(struct rpc_call *call, bool is_stream)
 
 void rpc_budget_close_call(struct rpc_call *call)
 {
+    sr_check(call->connection->call_bytes >= call->call_bytes);
     call->connection->call_bytes -= call->call_bytes;
     add_call_bytes(call, -(int64_t)call->call_bytes);
 }

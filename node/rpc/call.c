@@ -2,6 +2,13 @@
  *
  * Allocates and frees calls. Each loop reuses finished calls and their buffers, so a steady load of
  * small requests allocates no memory.
+ *
+ * A call ends in two steps. rpc_call_finish releases the request once the response is known, and
+ * rpc_call_free releases the rest once the stream has closed. The service gets on_cancel exactly if
+ * the call ends while it is dispatched, and must not use the call after that.
+ *
+ * A reused call can belong to another client. So only its empty buffers are kept, and its tokens
+ * are wiped first.
  */
 #include <stdio.h>
 #include <string.h>
@@ -34,6 +41,7 @@ static struct rpc_call *alloc_call(struct rpc_loop *loop)
     }
     loop->free_calls = call->next;
     loop->free_call_count--;
+    /* Every field that is not listed here is reset, including any that is added later. */
     *call = (struct rpc_call){
         .path = call->path,
         .content_type = call->content_type,
@@ -139,17 +147,20 @@ void rpc_call_free(struct rpc_call *call)
     if (call->state == RPC_CALL_DISPATCHED) {
         loop->handler.on_cancel(loop->handler.arg, &call->call);
     }
+    /* For a call that has responded, this changes nothing more. */
     enum rpc_call_state old_state = rpc_call_finish(call);
     if (old_state != RPC_CALL_RESPONDED) {
         rpc_metrics_record(call, SR_GRPC_CANCELLED, old_state == RPC_CALL_DISPATCHED);
     }
     rpc_budget_set_response(call, 0);
     rpc_budget_close_call(call);
+    /* The unsent messages of a stream do not count toward the connection's totals. */
     if (!call->streams) {
         sr_check(connection->response_bytes >= call->reply_left);
         connection->response_bytes -= call->reply_left;
         connection->responses_queued -= call->reply_left > 0;
     }
+    /* The call can end within its header block, and the remaining headers must not reach it. */
     if (connection->receiving == call) {
         connection->receiving = NULL;
     }

@@ -7,6 +7,9 @@
  *   input is no longer read.
  * - If it keeps its HTTP/2 windows closed, reading must continue, because window updates arrive
  *   that way. Its new calls wait in READY instead (request.c), and each stream pauses.
+ *
+ * A connection is freed only in on_close, which runs later than any call that closes it. So a
+ * function can close a connection and still use it, but must check `closing` before it goes on.
  */
 #include <stdio.h>
 #include <string.h>
@@ -55,6 +58,7 @@ static void unlink_connection(struct rpc_connection *connection)
         connection->next->previous = connection->previous;
     }
     loop->connection_count--;
+    /* The next flush would otherwise use the freed connection. */
     for (struct rpc_connection **at = &loop->dirty; connection->dirty && *at != NULL;
          at = &(*at)->next_dirty) {
         if (*at == connection) {
@@ -77,6 +81,7 @@ static void cancel_calls(struct rpc_connection *connection)
 {
     while (connection->first_call != NULL) {
         struct rpc_call *call = connection->first_call;
+        /* The session outlives the calls, and must not pass a freed one to a callback. */
         nghttp2_session_set_stream_user_data(connection->session, call->stream_id, NULL);
         rpc_call_free(call);
     }
@@ -106,16 +111,26 @@ void rpc_connection_reject(struct rpc_connection *connection, const char *reason
     rpc_connection_close(connection, true);
 }
 
+/* Whether the client's certificate names an administrator or a user. */
+static bool is_known_client(const struct rpc_connection *connection)
+{
+    const struct sr_rpc_handler *handler = &connection->loop->handler;
+    return handler->is_known_client == NULL ||
+           handler->is_known_client(handler->arg, sr_stream_peer_name(connection->stream));
+}
+
 /* Admits a client that has presented a certificate or logged in. Returns false if over a limit. */
 static bool admit_connection(struct rpc_connection *connection)
 {
     sr_check(!connection->admitted);
     struct sr_rpc *rpc = connection->loop->rpc;
     const char *rejection = rpc_acceptor_check_limits(rpc, connection->handshake.host);
-    /* A provider can invent accounts, each with a share of its own. They must leave space for the
-     * administrator who stops them. */
+    /* A provider can invent accounts, and a company's CA certifies unrelated hosts. Each has a
+     * share of its own, so together they must leave space for the administrator who stops them. */
+    bool is_outsider = connection->tokens.holder[0] != 0 ||
+                       (!connection->is_anonymous && !is_known_client(connection));
     size_t slots = rpc->connections_max;
-    if (rejection == NULL && connection->tokens.holder[0] != 0 &&
+    if (rejection == NULL && is_outsider &&
         (size_t)sr_gauge_read(&rpc->admitted) >= slots - (slots + 7) / 8) {
         rejection = "the remaining connections are reserved for clients with other credentials";
     }
@@ -175,6 +190,7 @@ static bool start_session(struct rpc_connection *connection, bool is_http2)
     }
     connection->active_ns = sr_clock_monotonic_ns();
     rpc_connection_mark_dirty(connection);
+    /* The drain has skipped this connection, because it had no session then. */
     if (connection->loop->draining) {
         rpc_connection_drain(connection);
     }
@@ -218,14 +234,45 @@ static bool is_finished(const struct rpc_connection *connection)
 
 /* ---- Stream events ---- */
 
+/* A company's CA also certifies unrelated hosts, which must not be able to raise an alert. */
+static void note_client(const struct rpc_connection *connection, const struct sr_stream *stream)
+{
+    if (!connection->is_anonymous && is_known_client(connection)) {
+        sr_stream_note_client(stream);
+    }
+}
+
+/* A connection keeps its certificate after the client has renewed it. So one from before the
+ * certificate was due proves nothing, and the client must connect again. */
+static void check_renewal(struct rpc_connection *connection)
+{
+    enum sr_renewal renewal = sr_stream_peer_renewal(connection->stream);
+    if (connection->drain == RPC_DRAIN_NONE && renewal == SR_RENEWAL_DUE_AT_HANDSHAKE) {
+        note_client(connection, connection->stream);
+    } else if (connection->drain == RPC_DRAIN_NONE && renewal == SR_RENEWAL_BECAME_DUE) {
+        rpc_connection_drain(connection);
+    }
+}
+
+/* Without this, all clients of a load balancer would share the limits of one host. */
+static void on_proxied(void *arg, const struct sockaddr *client)
+{
+    struct rpc_connection *connection = arg;
+    sr_check(!connection->admitted);
+    sr_handshakes_move(handshakes_of(connection), &connection->handshake, sr_host_slot(client));
+}
+
 static void on_open(void *arg, struct sr_stream *stream)
 {
     struct rpc_connection *connection = arg;
     connection->is_anonymous = sr_stream_is_anonymous(stream);
+    note_client(connection, stream);
     if (connection->loop->rpc->is_admin) { /* never admitted, so it can always be evicted */
         start_session(connection, false);
         return;
     }
+    /* A client without a certificate remains a pending handshake until it has logged in. Otherwise
+     * anyone could use up the slots. */
     if (!connection->is_anonymous && !admit_connection(connection)) {
         return;
     }
@@ -301,8 +348,11 @@ static void on_close(void *arg, struct sr_stream *stream, const struct sr_err *r
 
 void rpc_connection_open(struct rpc_loop *loop, uv_os_sock_t fd, uint16_t host, bool is_console)
 {
-    static const struct sr_stream_events events = {
-        .on_open = on_open, .on_data = on_data, .on_drain = on_drain, .on_close = on_close};
+    static const struct sr_stream_events events = {.on_open = on_open,
+                                                   .on_data = on_data,
+                                                   .on_drain = on_drain,
+                                                   .on_close = on_close,
+                                                   .on_proxied = on_proxied};
     struct rpc_connection *connection = sr_zalloc(sizeof(*connection));
     connection->loop = loop;
     connection->is_console = is_console;
@@ -319,6 +369,7 @@ void rpc_connection_open(struct rpc_loop *loop, uv_os_sock_t fd, uint16_t host, 
         rpc_loop_connection_closed(loop);
         return;
     }
+    sr_stream_set_proxy_rule(connection->stream, rpc_proxy_rule(loop->rpc, fd));
     link_connection(connection);
     add_pending_handshake(connection, fd, host);
 }
@@ -394,6 +445,7 @@ void rpc_connection_flush(struct rpc_connection *connection)
     if (connection->closing || connection->session == NULL) {
         return;
     }
+    /* The service only sets the flag, so the connection gets its slot here. */
     if (connection->has_logged_in && !connection->admitted && !admit_connection(connection)) {
         return;
     }
@@ -402,6 +454,7 @@ void rpc_connection_flush(struct rpc_connection *connection)
     if (!send_frames(connection)) {
         return;
     }
+    /* This follows the sending, which may have freed memory for their responses. */
     if (connection->ready_count > 0) {
         rpc_request_dispatch_ready(connection);
         if (connection->ready_count > 0 &&
@@ -422,6 +475,8 @@ void rpc_connection_drain(struct rpc_connection *connection)
     if (connection->closing || connection->session == NULL) {
         return;
     }
+    /* Calls may be on their way, so the first GOAWAY names no last stream. The reply to the ping
+     * shows that they have arrived, and only the second GOAWAY is final (RFC 9113, 6.8). */
     if (connection->drain == RPC_DRAIN_NONE) {
         connection->drain = RPC_DRAIN_NOTIFIED;
         connection->drain_ns = sr_clock_monotonic_ns();
@@ -491,6 +546,7 @@ void rpc_connection_tick(struct rpc_connection *connection, uint64_t now_ns)
         now_ns - connection->drain_ns > DRAIN_NOTICE_NS) {
         rpc_connection_drain(connection);
     }
+    check_renewal(connection);
     if (connection->drain == RPC_DRAIN_NONE && is_idle_browser(connection, now_ns)) {
         rpc_connection_drain(connection);
     }

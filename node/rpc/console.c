@@ -116,6 +116,7 @@ void rpc_console_add_headers(const struct rpc_call *call, struct rpc_head *head)
     if (origin == NULL) {
         return;
     }
+    /* This names one configured origin, and never echoes what the client has sent. */
     rpc_head_add(head, "access-control-allow-origin", origin);
     rpc_head_add(head, "access-control-allow-credentials", "true");
     if (is_preflight(call)) {
@@ -141,6 +142,7 @@ static void respond_with_page(struct rpc_call *call)
         call->file = page.file;
         call->security_policy = (const char *)page.security_policy.data;
         rpc_web_respond(call, "200", page.type, &page.body);
+        /* The headers have been copied, and the buffer is freed below. */
         call->security_policy = NULL;
     }
     sr_buf_close(&page.body);

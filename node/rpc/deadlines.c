@@ -2,6 +2,10 @@
  *
  * Keeps the deadlines of a loop's calls in a binary min-heap. Each call stores its slot, so removal
  * needs no search.
+ *
+ * A loop can have thousands of calls with a deadline, and nearly all of them finish before it. One
+ * timer for the earliest serves them all (loop.c). A call is in the heap exactly if its
+ * deadline_slot is not RPC_NO_SLOT, and its deadline must not change meanwhile.
  */
 #include "base/alloc.h"
 #include "base/check.h"
@@ -73,6 +77,8 @@ void rpc_deadlines_remove(struct rpc_deadlines *deadlines, struct rpc_call *call
     if (slot == deadlines->count) {
         return;
     }
+    /* The last call fills the slot. It comes from another branch, so it may have to move either
+     * way. */
     struct rpc_call *last = deadlines->calls[deadlines->count];
     if (slot > 0 && last->call.deadline_ns < deadlines->calls[(slot - 1) / 2]->call.deadline_ns) {
         sift_up(deadlines, slot, last);

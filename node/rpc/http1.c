@@ -3,6 +3,10 @@
  * Translates between HTTP/1.1 and HTTP/2. It parses requests, submits them through an in-memory
  * HTTP/2 client, and writes the responses as HTTP/1.1. A pipelined request stays in the input
  * buffer until the previous response is complete.
+ *
+ * The connection has one request at a time, so responses cannot be reordered. The parser pauses
+ * after each request, and continues when response_complete is set. is_done is final: no further
+ * input is parsed, and the connection closes once its output is sent.
  */
 #include "node/rpc/http1.h"
 
@@ -28,6 +32,8 @@ static void reject_request(struct rpc_http1 *http1, const char *status)
     int size = snprintf(text, sizeof(text),
                         "HTTP/1.1 %s\r\nContent-Length: 0\r\nConnection: close\r\n\r\n", status);
     bool is_between = http1->is_complete && http1->response_complete;
+    /* Within a response, this text would become part of its body. The client then sees only that
+     * the connection has closed. */
     if (!http1->has_started || is_between) {
         write_text(http1, text, (size_t)size);
     }
@@ -196,6 +202,8 @@ static int on_head(llhttp_t *parser)
 static int on_body(llhttp_t *parser, const char *data, size_t size)
 {
     struct rpc_http1 *http1 = http1_of(parser);
+    /* After an early response, such as a rejection, the rest of the body is parsed and dropped, so
+     * that the next request is found. */
     if (!http1->response_complete) {
         sr_buf_append(&http1->body, data, size);
         (void)nghttp2_session_resume_data(http1->client, http1->stream_id);
@@ -355,6 +363,7 @@ static void send_head(struct rpc_http1 *http1)
     if (!http1->has_length && http1->has_chunks) {
         sr_buf_append(&http1->head, chunked, strlen(chunked));
     }
+    /* Only the end of the connection can then show where the body ends. */
     if (!http1->has_length && !http1->has_chunks) {
         http1->keep_alive = false;
     }
@@ -396,10 +405,12 @@ static int on_stream_close(nghttp2_session *session, int32_t stream_id, uint32_t
     struct rpc_http1 *http1 = user_data;
     (void)session;
     (void)stream_id;
+    /* The session has reset the stream without a response. */
     if (!http1->has_started) {
         reject_request(http1, "400 Bad Request");
     }
     http1->response_complete = true;
+    /* HTTP/1.1 cannot reset one response. Closing is the only way to show that it is incomplete. */
     http1->is_done = http1->is_done || !http1->keep_alive || error_code != NGHTTP2_NO_ERROR;
     sr_buf_clear(&http1->body);
     sr_buf_trim(&http1->body);

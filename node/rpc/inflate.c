@@ -44,6 +44,7 @@ int grpc_inflate(struct sr_bytes packed, struct sr_buf *out, size_t size_max, st
     }
     size_t begin = out->size;
     int result = inflate_all(&stream, out, size_max);
+    /* Bytes after the end could be a second member of a gzip file, which would be silently lost. */
     bool is_complete = result == Z_STREAM_END && stream.avail_in == 0;
     inflateEnd(&stream);
     if (out->size - begin > size_max) {

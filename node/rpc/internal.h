@@ -15,6 +15,7 @@
 #include <pthread.h>
 
 #include "base/json/reader.h"
+#include "base/text/ip_network.h"
 #include "node/net/handshakes.h"
 #include "node/net/stream.h"
 #include "node/net/wake.h"
@@ -345,6 +346,11 @@ struct sr_rpc {
         struct rpc_acceptor acceptor;
         struct sr_rpc_console_options options;
     } console;
+    struct {
+        pthread_mutex_t mutex;
+        struct sr_ip_network networks[SR_TRUSTED_PROXIES_MAX];
+        size_t count;
+    } proxies;
     bool running;
     bool drained; /* sr_rpc_drain was called */
     pthread_mutex_t drain_mutex;
@@ -353,6 +359,9 @@ struct sr_rpc {
     unsigned loop_count;
     struct rpc_loop loops[RPC_LOOPS_MAX];
 };
+
+/* Returns what the peer of the accepted socket @fd must do about a PROXY header. Any thread. */
+enum sr_proxy_rule rpc_proxy_rule(struct sr_rpc *rpc, uv_os_sock_t fd);
 
 /* Stores the client's identity in @connection, for its calls. */
 void rpc_set_client_identity(struct rpc_connection *connection, const struct sr_stream *stream);

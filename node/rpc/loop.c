@@ -6,6 +6,10 @@
  *
  * A flush sends the pending output of all connections. The first one is needed because timers may
  * produce responses, and the loop may then sleep in poll.
+ *
+ * Only the loop's thread touches its connections and calls. Other threads reach it through two
+ * mailboxes: one for the service, and one for new connections and for the commands to drain and
+ * stop.
  */
 #include <unistd.h>
 
@@ -102,6 +106,7 @@ const char *rpc_acceptor_check_limits(const struct sr_rpc *rpc, uint16_t host)
     if (sr_gauge_read(&rpc->admitted) >= slots) {
         return "too many connections";
     }
+    /* One host can have only three quarters of the slots, so it cannot lock out all others. */
     return sr_gauge_read(&rpc->admitted_by_host[host]) >= slots - slots / 4
                ? "too many connections from one host"
                : NULL;
@@ -223,6 +228,7 @@ void rpc_close_acceptors(struct sr_rpc *rpc)
 
 static void accept_connection(struct rpc_loop *loop, const struct rpc_control *message)
 {
+    /* The acceptor may have assigned this connection before it was closed. */
     if (loop->draining || loop->stopping) {
         close(message->fd);
         rpc_loop_connection_closed(loop);
@@ -265,6 +271,7 @@ static void on_control(uv_async_t *async)
     struct sr_msg *msg = sr_mailbox_take(&loop->control);
     while (msg != NULL) {
         struct rpc_control *message = sr_container(msg, struct rpc_control, msg);
+        /* This comes first, because the message may be freed. */
         msg = msg->next;
         switch (message->kind) {
         case RPC_CONTROL_ACCEPT:
@@ -298,6 +305,8 @@ void rpc_loop_connection_closed(struct rpc_loop *loop)
 
 void rpc_loop_flush(struct rpc_loop *loop)
 {
+    /* A connection that becomes dirty again goes on a new list. Otherwise one with much to send
+     * could keep the loop from ever polling. */
     struct rpc_connection *list = loop->dirty;
     loop->dirty = NULL;
     loop->inflated_bytes = 0;
@@ -366,6 +375,7 @@ static void on_deadline(uv_timer_t *timer)
     struct rpc_call *call = NULL;
     while ((call = rpc_deadlines_first(&loop->deadlines)) != NULL &&
            call->call.deadline_ns <= now_ns) {
+        /* This removes the call from the heap. */
         rpc_call_expire(call);
     }
     rpc_loop_arm(loop);
@@ -380,6 +390,8 @@ void rpc_loop_arm(struct rpc_loop *loop)
     uint64_t now_ns = sr_clock_monotonic_ns();
     uint64_t left_ns = first->call.deadline_ns > now_ns ? first->call.deadline_ns - now_ns : 0;
     loop->deadline_armed_ns = first->call.deadline_ns;
+    /* libuv counts from the time at which the iteration began, in whole milliseconds. Without the
+     * update and the rounding up, the timer would fire early. */
     uv_update_time(&loop->uv);
     uv_timer_start(&loop->deadline_timer, on_deadline, left_ns / 1000000 + 1, 0);
 }
@@ -454,6 +466,7 @@ void rpc_loop_log_client(struct rpc_loop *loop, const char *message, const char 
                          const char *reason)
 {
     uint64_t now_ns = sr_clock_monotonic_ns();
+    /* Anyone who can connect can cause these lines, and must not be able to flood the log. */
     if (loop->logged_ns != 0 && now_ns - loop->logged_ns < LOG_INTERVAL_NS) {
         loop->suppressed_logs++;
         return;
@@ -533,6 +546,7 @@ void rpc_loop_close(struct rpc_loop *loop)
     }
     on_msg(loop); /* the calls are gone, but their messages must be freed */
     sr_wake_close(&loop->mailbox_wake);
+    /* A handle is closed only once the loop has run again. */
     uv_walk(&loop->uv, close_handle, NULL);
     uv_run(&loop->uv, UV_RUN_DEFAULT);
     sr_check(uv_loop_close(&loop->uv) == 0);

@@ -41,6 +41,8 @@ static struct sr_rpc_method_metrics *method_of(struct sr_rpc_metrics *metrics, c
         struct sr_rpc_method_metrics *slot =
             &metrics->methods[1 + (start + i) % (SR_RPC_METHODS_MAX - 1)];
         const char *taken = atomic_load_explicit(&slot->path, memory_order_acquire);
+        /* Slots are never released, so a free one ends the search. If another loop claims it first
+         * for another path, the search continues. */
         if (taken == NULL) {
             if (!insert || claim_slot(slot, path)) {
                 return insert ? slot : &metrics->methods[0];

@@ -69,6 +69,7 @@ static void headers_complete(struct rpc_call *call)
         rpc_call_expire(call);
         return;
     }
+    /* A call without a timeout has UINT64_MAX, which overflows too. */
     if (!__builtin_add_overflow(call->call.started_ns, call->timeout_ns, &call->call.deadline_ns)) {
         rpc_deadlines_add(&call->connection->loop->deadlines, call);
         rpc_loop_arm(call->connection->loop);
@@ -143,6 +144,7 @@ static bool responses_full(const struct rpc_connection *connection)
 static void message_complete(struct rpc_call *call)
 {
     struct rpc_connection *connection = call->connection;
+    /* A new call must not take the memory for which older ones are waiting. */
     if (connection->ready_count > 0 || responses_full(connection) ||
         !rpc_budget_can_dispatch(call)) {
         call->state = RPC_CALL_READY;
@@ -219,6 +221,7 @@ static void receive_message(struct rpc_call *call, const uint8_t *data, size_t s
     if (call->prefix_size < GRPC_PREFIX_BYTES) {
         return;
     }
+    /* The size is checked before any of the message is buffered, and before its window opens. */
     if (!call->has_prefix) {
         call->has_prefix = true;
         if (!check_prefix(call, call->connection->loop->rpc->message_bytes_max)) {
@@ -335,9 +338,11 @@ static size_t dispatch_messages(struct rpc_call *call)
             break;
         }
         call->is_paused = !dispatch_message(call, message);
+        /* The service has finished the call, which has released the body. */
         if (call->state == RPC_CALL_RESPONDED) {
             break;
         }
+        /* A message that the service has not accepted stays in the body, and is delivered again. */
         at = call->is_paused ? at : end;
     }
     sr_buf_close(&plain);
@@ -393,6 +398,8 @@ static void process_body(struct rpc_call *call)
     sr_buf_consume(&call->body, taken);
     sr_buf_trim(&call->body);
     rpc_budget_set_buffered(call, call->body.size);
+    /* Only an incomplete message has a time limit. A stream may be idle, and a pause is not the
+     * client's fault. */
     if (call->is_paused || call->body.size == 0) {
         call->partial_ns = 0;
     } else if (taken > 0 || call->partial_ns == 0) {
@@ -409,8 +416,13 @@ static void receive_stream(struct rpc_call *call, const uint8_t *data, size_t si
     if (call->state == RPC_CALL_RESPONDED) {
         return;
     }
+    /* nghttp2 can deliver the frame that exceeds the window before it resets the stream. */
+    if (call->body.size + size > RPC_STREAM_WINDOW_BYTES + CREDIT_BYTES) {
+        rpc_call_reject(call, SR_API_REQUEST_MALFORMED,
+                        "strongroom: the client ignores flow control");
+        return;
+    }
     sr_buf_append(&call->body, data, size);
-    sr_check(call->body.size <= RPC_STREAM_WINDOW_BYTES + CREDIT_BYTES);
     process_body(call);
 }
 
@@ -446,6 +458,7 @@ int rpc_request_data(nghttp2_session *session, uint8_t flags, int32_t stream_id,
     (void)flags;
     struct rpc_connection *connection = user_data;
     struct rpc_call *call = nghttp2_session_get_stream_user_data(session, stream_id);
+    /* These bytes count for the rate of the connection, even if no call takes them. */
     connection->received_bytes += size;
     if (call != NULL && rpc_budget_overflows(call, size)) {
         rpc_call_reject(call, SR_API_TOO_MANY_REQUESTS, NULL);

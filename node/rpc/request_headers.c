@@ -1,6 +1,13 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
  * Parses and validates request headers.
+ *
+ * Headers arrive one at a time and in any order, and the form of an error depends on them, because
+ * it is either gRPC or JSON. So a parser never rejects anything. It only sets a flag, and
+ * rpc_request_reject_headers reports the first problem once all headers are known.
+ *
+ * An invalid value of our own metadata is an error wherever ignoring it could do harm. For example,
+ * a write with a malformed request ID would be applied again when it is retried.
  */
 #include <string.h>
 #include <strings.h>
@@ -40,6 +47,7 @@ static void parse_path(struct rpc_call *call, struct sr_bytes value)
 {
     call->malformed = call->malformed || call->has_path || value.size == 0;
     call->has_path = true;
+    /* The path is used as a C string, and can reach logs and metrics. */
     for (size_t i = 0; i < value.size; i++) {
         if (value.data[i] <= ' ' || value.data[i] > '~') {
             call->malformed = true;
@@ -128,6 +136,7 @@ static void parse_token(struct rpc_call *call, struct sr_bytes value)
 
 static void parse_authorization(struct rpc_call *call, struct sr_bytes value)
 {
+    /* `token` takes precedence, in whichever order the two arrive. */
     if (!call->has_token) {
         call->call.token = copy_token(&call->token, value);
     }
@@ -307,6 +316,7 @@ int rpc_request_header(nghttp2_session *session, const nghttp2_frame *frame, con
         return 0;
     }
     call->header_bytes += name_size + value_size + 32; /* RFC 9113, 6.5.2 */
+    /* The rest is not stored, but still decoded, because all streams share the state of HPACK. */
     if (call->header_bytes > (size_t)SR_HEADER_BYTES_MAX) {
         return 0;
     }

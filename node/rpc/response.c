@@ -3,6 +3,10 @@
  * Sends gRPC responses. A successful unary one is HEADERS, DATA, and trailers; nghttp2 fetches the
  * message incrementally as flow control allows, so a large response is never copied in full. An
  * error is Trailers-Only: a single HEADERS frame that closes the stream.
+ *
+ * Every way to respond first calls rpc_call_finish, and then records the metrics, exactly once for
+ * each call. Nothing is written here: the connection is marked as dirty, and its flush fetches the
+ * frames.
  */
 #include <string.h>
 
@@ -74,6 +78,8 @@ static ssize_t read_reply(nghttp2_session *session, int32_t stream_id, uint8_t *
     struct rpc_call *call = source->ptr;
     sr_check(call->stream_id == stream_id && call->state == RPC_CALL_RESPONDED);
     size_t filled = 0;
+    /* The prefix is not in the buffer, which may be the service's own. A small window can split
+     * it. */
     if (call->reply_offset < GRPC_PREFIX_BYTES) {
         uint8_t prefix[GRPC_PREFIX_BYTES] = {0};
         sr_put_u32(prefix + 1, (uint32_t)call->reply.size);
@@ -88,6 +94,7 @@ static ssize_t read_reply(nghttp2_session *session, int32_t stream_id, uint8_t *
     }
     rpc_response_consumed(call, wanted);
     if (call->reply_left == 0) {
+        /* The trailers end the stream, and not this frame. */
         *data_flags |= NGHTTP2_DATA_FLAG_EOF | NGHTTP2_DATA_FLAG_NO_END_STREAM;
         nghttp2_nv trailer = constant_header("grpc-status", "0");
         if (nghttp2_submit_trailer(session, stream_id, &trailer, 1) != 0) {
@@ -223,6 +230,7 @@ void rpc_fail_call(struct sr_call *public_call, const struct sr_failure *failure
 {
     struct rpc_call *call = sr_container(public_call, struct rpc_call, call);
     sr_check(call->state == RPC_CALL_DISPATCHED && failure->code != SR_GRPC_OK);
+    /* The path of an unknown method must not get a series in the metrics. */
     rpc_respond_status(call, "200", failure, failure->code != SR_GRPC_UNIMPLEMENTED);
 }
 
@@ -329,6 +337,8 @@ static ssize_t read_stream(nghttp2_session *session, int32_t stream_id, uint8_t 
     if (call->reply_left > 0) {
         return (ssize_t)taken;
     }
+    /* A download has already sent its status, and has no trailers. An orderly end would let a part
+     * of the blob pass for the whole. */
     if (call->state == RPC_CALL_RESPONDED && call->call.http != NULL &&
         call->end_code != SR_GRPC_OK) {
         return NGHTTP2_ERR_TEMPORAL_CALLBACK_FAILURE; /* resets the stream */
@@ -341,6 +351,7 @@ static ssize_t read_stream(nghttp2_session *session, int32_t stream_id, uint8_t 
         *data_flags |= NGHTTP2_DATA_FLAG_EOF | NGHTTP2_DATA_FLAG_NO_END_STREAM;
         return submit_trailers(call) == 0 ? (ssize_t)taken : NGHTTP2_ERR_CALLBACK_FAILURE;
     }
+    /* A watch can be idle for days, and must not keep the memory of its last burst. */
     sr_buf_clear(&call->reply);
     sr_buf_trim(&call->reply);
     call->reply_offset = 0;
@@ -367,6 +378,7 @@ static void resume_stream(struct rpc_call *call)
 /* Compacts the reply before an append. Returns its size, for end_adding. */
 static size_t begin_adding(struct rpc_call *call)
 {
+    /* Compacting at every append would copy the queued bytes again and again. */
     if (call->reply_left == 0 || call->reply_offset > call->reply.size / 2) {
         sr_buf_consume(&call->reply, call->reply_offset);
         call->reply_offset = 0;

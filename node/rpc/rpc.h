@@ -56,6 +56,9 @@ struct sr_rpc_handler {
     /* Whether @identity, an sr_connection_tokens.holder, is revoked or has lost its issuer. Its
      * connection is then closed. Called on each tick. May be NULL if the service sets no holder. */
     bool (*is_account_denied)(void *arg, const char *identity);
+    /* Whether the cluster knows the certificate's @identity. Only such a certificate causes a
+     * warning before it expires. NULL: all do. */
+    bool (*is_known_client)(void *arg, const char *identity);
     /* Handles the next message, which is in call->message until this returns. Returning false
      * pauses the stream; the same message is delivered again after sr_call_resume. */
     bool (*on_message)(void *arg, struct sr_call *call);
@@ -130,6 +133,10 @@ void sr_rpc_drain(struct sr_rpc *rpc, unsigned timeout_ms);
 void sr_rpc_stop(struct sr_rpc *rpc);
 /* Changes the limit without closing any connection. Any thread. */
 void sr_rpc_set_connections_max(struct sr_rpc *rpc, size_t connections_max);
+/* Sets the load balancers whose new connections to the client port and the console port begin with
+ * a PROXY header. @networks has up to SR_TRUSTED_PROXIES_MAX valid texts (base/text/ip_network.h),
+ * which are not kept. Any thread. */
+void sr_rpc_set_trusted_proxies(struct sr_rpc *rpc, char *const *networks, size_t count);
 /* Changes sr_rpc_options.request_bytes_max. Any thread. */
 void sr_rpc_set_request_bytes_max(struct sr_rpc *rpc, size_t bytes);
 /* Frees a stopped server; accepts NULL. Delivers the remaining messages on this thread. */

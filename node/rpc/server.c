@@ -2,6 +2,10 @@
  *
  * Opens, starts, drains, and stops the loops of a server. Commands reach the loops as messages, so
  * nothing here waits for a lock that a loop holds.
+ *
+ * The order is sr_rpc_open, sr_rpc_set_handler for each loop, sr_rpc_start, optionally
+ * sr_rpc_drain, sr_rpc_stop, and sr_rpc_free. One thread makes these calls. The ports are bound at
+ * the first step, so an address that is in use is reported before any thread runs.
  */
 
 #include "base/alloc.h"
@@ -22,6 +26,7 @@ static struct sr_rpc *rpc_new(const struct sr_rpc_options *options)
                                                                   : options->connections_max);
     sr_rpc_set_request_bytes_max(rpc, options->request_bytes_max == 0 ? SR_REQUEST_BYTES_MAX
                                                                       : options->request_bytes_max);
+    pthread_mutex_init(&rpc->proxies.mutex, NULL);
     rpc->acceptor.fd = -1;
     rpc->acceptor.reserve_fd = -1;
     return rpc;
@@ -35,6 +40,8 @@ static int open_components(struct sr_rpc *rpc, const struct sr_rpc_options *opti
         struct rpc_loop *loop = &rpc->loops[rpc->loop_count];
         SR_TRY(rpc_loop_init(loop, rpc, err));
         loop->handshakes.slots = SR_PENDING_HANDSHAKES_MAX / options->loop_count;
+        /* This counts only initialized loops, which are those that sr_rpc_free closes after a
+         * failure. */
         rpc->loop_count++;
     }
     return rpc_acceptor_attach(&rpc->acceptor, &rpc->loops[0].uv, err);
@@ -142,6 +149,7 @@ void sr_rpc_stop(struct sr_rpc *rpc)
     if (!rpc->running) {
         return;
     }
+    /* All loops get the command before the first is joined, so that their grace periods overlap. */
     for (unsigned i = 0; i < rpc->loop_count; i++) {
         rpc_loop_post(&rpc->loops[i], &rpc->loops[i].stop_message);
     }
@@ -176,6 +184,7 @@ void sr_rpc_free(struct sr_rpc *rpc)
     rpc_metrics_close(&rpc->metrics);
     pthread_cond_destroy(&rpc->drain_cond);
     pthread_mutex_destroy(&rpc->drain_mutex);
+    pthread_mutex_destroy(&rpc->proxies.mutex);
     sr_free(rpc);
 }
 

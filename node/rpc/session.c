@@ -60,6 +60,7 @@ static int on_stream_close(nghttp2_session *session, int32_t stream_id, uint32_t
 {
     (void)error_code;
     struct rpc_call *call = nghttp2_session_get_stream_user_data(session, stream_id);
+    /* A connection that is closing has freed its calls already. */
     if (call != NULL) {
         sr_check(call->connection == user_data && call->stream_id == stream_id);
         rpc_call_free(call);
@@ -71,6 +72,7 @@ static void set_options(nghttp2_option *option)
 {
     /* Common clients send a malformed :authority. request_headers.c validates the headers. */
     nghttp2_option_set_no_http_messaging(option, 1);
+    /* The windows limit the memory of requests, so budget.c and request.c decide when they open. */
     nghttp2_option_set_no_auto_window_update(option, 1);
     nghttp2_option_set_no_closed_streams(option, 1);
     nghttp2_option_set_stream_reset_rate_limit(option, RESETS_BURST, RESETS_PER_SECOND);

@@ -2,6 +2,10 @@
  *
  * Parses the target and the range of a transfer (RFC 9110), and receives an upload one chunk at a
  * time. The window opens only when the service requests data, so after it has authorized the call.
+ *
+ * A blob can be far larger than any message. So the call is dispatched before its body, and at most
+ * one chunk is buffered. half_closed is set only after the body has proved to be complete, because
+ * the service commits the upload when it sees the end.
  */
 #include "node/rpc/transfer.h"
 
@@ -85,6 +89,7 @@ static void describe(struct sr_call *public_call, int64_t size, const uint8_t di
         memcpy(transfer->status, "412", 4);
         return;
     }
+    /* If the blob has changed since the client got its first part, it gets all of the new one. */
     bool has_range = call->method == RPC_GET &&
                      (condition == NULL || strcmp(condition, transfer->etag) == 0) &&
                      parse_range(rpc_transfer_header(call, "range"), size, &first, &end);
@@ -141,6 +146,7 @@ void rpc_transfer_data(struct rpc_call *call, const uint8_t *data, size_t size)
     if (call->state != RPC_CALL_DISPATCHED || call->method != RPC_PUT) {
         return;
     }
+    /* nghttp2 can deliver the frame that exceeds the window before it resets the stream. */
     if (call->body.size + size > SR_BLOB_CHUNK_BYTES) {
         rpc_call_reject(call, SR_API_REQUEST_MALFORMED,
                         "strongroom: the client ignores flow control");
@@ -159,6 +165,7 @@ void rpc_transfer_end_of_request(struct rpc_call *call)
     if (call->state != RPC_CALL_DISPATCHED || call->method != RPC_PUT) {
         return;
     }
+    /* nghttp2 does not check this here, and a truncated upload must not be stored as a blob. */
     if (call->content_length != SIZE_MAX &&
         call->content_length != rpc_transfer_of(call)->received) {
         rpc_call_reject(call, SR_API_TRANSFER_INVALID,

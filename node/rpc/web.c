@@ -137,6 +137,7 @@ static ssize_t read_body(nghttp2_session *session, int32_t stream_id, uint8_t *o
 static void send_reply(struct rpc_call *call, const char *status, const char *type)
 {
     size_t size = body_of(call).size;
+    /* The response to a HEAD states the length of the body that it omits. */
     bool has_body = size > 0 && call->method != RPC_HEAD;
     rpc_response_queued(call, has_body ? size : 0);
     begin_response(call, status, type, size, has_body ? read_body : NULL);
@@ -224,6 +225,7 @@ static void end_chunk(const struct rpc_call *call, struct sr_buf *out, size_t be
     if (!is_chunked(call)) {
         return;
     }
+    /* An empty chunk would end the response. The size is written into the zeros of CHUNK_HEAD. */
     sr_check(size > 0 && size <= UINT32_MAX);
     for (uint8_t *digit = out->data + begin - 3; size > 0; size >>= 4) {
         *digit-- = (uint8_t)digits[size & 15];
@@ -300,6 +302,7 @@ static void make_fragment(struct rpc_call *call)
     if (download->is_last) {
         put_last_chunk(call, &download->fragment);
     }
+    /* The budget counts the protobuf, because the size of the JSON is not known in advance. */
     rpc_response_consumed(call, download->writer.at - before);
 }
 
@@ -469,6 +472,7 @@ void rpc_web_receive(struct rpc_call *call, const uint8_t *data, size_t size)
     bool is_first = call->body.size == 0;
     bool has_length = call->content_length != SIZE_MAX;
     size_t size_max = JSON_BYTES_OF(call->connection->loop->rpc->message_bytes_max);
+    /* Without a length, the window is opened for the largest request. */
     size_t expected = has_length ? call->content_length : size_max;
     if (expected > size_max || call->body.size + size > size_max) {
         reject_too_large(call, has_length ? expected : call->body.size + size, size_max);

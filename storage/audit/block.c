@@ -5,6 +5,14 @@
  *
  *    mask of changed fields u16; time and revision deltas as zigzag varints;
  *    each changed field as size varint and bytes
+ *
+ * Consecutive entries mostly repeat their user, address, and operation, so the deltas keep the log
+ * small. They start again in each block, which can therefore be read alone.
+ *
+ * Apply builds the blocks, and all members must arrive at the same bytes, or their chains would
+ * differ. So nothing here uses a clock or random numbers, and even the salt is derived. Reading has
+ * three separate steps: sr_audit_block_open checks the frame, sr_audit_link_advance the hash, and
+ * sr_audit_block_each the entries. Only the second shows that a block is genuine.
  */
 #include "storage/audit/block.h"
 
@@ -70,6 +78,8 @@ static void append_varint(struct sr_buf *out, uint64_t value)
 static void append_difference(struct sr_buf *out, uint64_t *last, uint64_t value)
 {
     uint64_t difference = value - *last;
+    /* Each node dates its own requests, so a time can be below the previous one. The zigzag
+     * encoding keeps a small negative difference short. */
     append_varint(out, difference << 1 ^ (0 - (difference >> 63)));
     *last = value;
 }
@@ -78,6 +88,8 @@ bool sr_audit_builder_add(struct sr_audit_builder *builder, const struct sr_audi
 {
     struct sr_buf *out = &builder->bytes;
     if (builder->count == 0) {
+        /* The first entry is a delta against zeros. The frame is filled in when the block is
+         * finished. */
         *builder = (struct sr_audit_builder){.bytes = *out};
         sr_buf_clear(out);
         (void)sr_buf_extend(out, FRAME_BYTES);
@@ -95,6 +107,7 @@ bool sr_audit_builder_add(struct sr_audit_builder *builder, const struct sr_audi
                                                      builder->fields[i].size})) {
             mask |= (uint16_t)(1u << i);
             append_varint(out, field.size);
+            /* This is an offset, because the buffer can move. */
             builder->fields[i].at = out->size;
             builder->fields[i].size = field.size;
             sr_buf_append(out, field.data, field.size);
@@ -117,6 +130,8 @@ struct sr_audit_block sr_audit_builder_finish(struct sr_audit_builder *builder,
                                               const struct sr_audit_link *head,
                                               const uint8_t salt_key[SR_AUDIT_SALT_KEY_BYTES])
 {
+    /* The buffer of an empty builder has no frame, or still has the previous block. */
+    sr_check(builder->count > 0);
     struct sr_audit_block block;
     uint8_t *hash = sr_buf_extend(&builder->bytes, SR_AUDIT_HASH_BYTES);
     struct sr_bytes bytes = {builder->bytes.data, builder->bytes.size};
@@ -142,6 +157,8 @@ bool sr_audit_block_open(struct sr_bytes bytes, struct sr_audit_block *ret)
     struct sr_reader reader = sr_reader_of(bytes.data, bytes.size);
     uint64_t first = sr_read_u64(&reader);
     uint16_t count = sr_read_u16(&reader);
+    /* The other functions subtract the frame and the hash from the size, and add the count to the
+     * first number, without another check. */
     if (bytes.size <= FRAME_BYTES + SR_AUDIT_HASH_BYTES || bytes.size > SR_AUDIT_BLOCK_BYTES_MAX ||
         first == 0 || first > INT64_MAX || count == 0) {
         return false;
@@ -165,6 +182,7 @@ int sr_audit_link_advance(struct sr_audit_link *link, const struct sr_audit_bloc
                           struct sr_err *err)
 {
     uint8_t hash[SR_AUDIT_HASH_BYTES];
+    /* The hash would differ too, but the numbers show what was done to the log. */
     if (block->first != link->number + 1) {
         return sr_err_set(
             err, SR_CORRUPT, "at entry %" PRIu64 ": %s: found entry %" PRIu64 " instead",
@@ -184,6 +202,7 @@ int sr_audit_link_advance(struct sr_audit_link *link, const struct sr_audit_bloc
 
 bool sr_audit_entry_is_denial(const struct sr_audit_entry *entry)
 {
+    /* A read is recorded before it runs, so its outcome is only "admitted". */
     return !sr_bytes_equal(entry->fields[SR_AUDIT_OUTCOME], sr_bytes_of("ok")) &&
            !sr_bytes_equal(entry->fields[SR_AUDIT_OUTCOME], sr_bytes_of("admitted"));
 }

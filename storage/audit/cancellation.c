@@ -1,8 +1,11 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
+ * Recognizes a cancellation by a legal hold, which no entry states as such. From feature level 2
+ * on, a hold only suspends a request, so this concerns the entries from before that.
+ *
  * A hold cancels an erasure in one of two ways. A hold on the subject itself does so in the same
- * command, which has two consecutive entries of the same time. For any other, the leader proposes
- * a cancellation with a fixed reason.
+ * command, which has two consecutive entries of the same time. For any other, the leader proposes a
+ * cancellation with a fixed reason.
  */
 #include "storage/audit/cancellation.h"
 

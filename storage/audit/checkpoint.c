@@ -2,6 +2,13 @@
  *
  * Signs and verifies prune records and checkpoints. A prune record's payload is its link: number
  * u64, hash 32.
+ *
+ * A hash chain shows that no entry was changed, but not that its first or its last entries are
+ * still there. The checkpoint states the head, and the prune record states the start. Each has its
+ * own label in the signed bytes, so that one cannot pass for the other.
+ *
+ * A document carries the key that has signed it. Opening one therefore shows only that it is
+ * intact. The caller decides whether to trust that key.
  */
 #include "storage/audit/checkpoint.h"
 
@@ -65,6 +72,7 @@ int sr_audit_prune_record_open(ProtobufCBinaryData document, struct sr_audit_pru
     ret->base.number = sr_get_u64(payload);
     memcpy(ret->base.hash, payload + 8, SR_AUDIT_HASH_BYTES);
     sr_fingerprint(ret->signer, fingerprint);
+    /* verify.c compares this text with the details in the chain, so it must never change. */
     (void)snprintf(ret->detail, sizeof(ret->detail), "until=%s signed_by=%s",
                    sr_audit_link_text(&ret->base, link), fingerprint);
     return SR_OK;
@@ -82,6 +90,8 @@ int sr_audit_checkpoint_sign(const Strongroom__V1__AuditCheckpoint *message,
 static bool parse_links(struct sr_audit_checkpoint *checkpoint)
 {
     checkpoint->head = checkpoint->prune_record.base;
+    /* The links must ascend from the prune record, because verify.c passes them in this order, and
+     * ends at the last one. */
     for (size_t i = 0; i < checkpoint->message->n_links; i++) {
         const Strongroom__V1__AuditLink *link = checkpoint->message->links[i];
         if (i == SR_AUDIT_LINKS_MAX || link->number <= checkpoint->head.number ||
@@ -132,6 +142,8 @@ bool sr_audit_checkpoint_is_signed_by(const struct sr_audit_checkpoint *checkpoi
                                       const char *fingerprint)
 {
     const uint8_t *key = checkpoint->signer;
+    /* This goes back from the current key. Each retired key has signed its successor, so an auditor
+     * who knows only an old fingerprint can still trust the checkpoint. */
     for (size_t i = checkpoint->message->n_retired_keys; !sr_fingerprint_matches(fingerprint, key);
          i--) {
         const Strongroom__RetiredKey *retired =

@@ -4,12 +4,24 @@
  * authentication states the previous setting, and the checkpoint states the last policy. So the
  * settings of each period are known, even if the entry that started it has expired.
  * storage/audit/index.c must select every entry that can show a gap.
+ *
+ * A search takes these steps:
+ *
+ *   1. It passes each entry that it reads to sr_audit_coverage_add_entry, whether or not that
+ *      matches. An entry that changes a setting ends a period, and adds the gaps of that period.
+ *   2. It calls sr_audit_coverage_skip where entries are missing.
+ *   3. It calls sr_audit_coverage_add_policy for the last period, which is still open.
+ *
+ * Of the gaps of one kind, only the first, the last, and their count are kept, so the memory is
+ * constant. If they overlap, the text has "at times" and one span, which can include covered times.
  */
 #include "storage/audit/coverage.h"
 
+#include <inttypes.h>
 #include <stdio.h>
 #include <string.h>
 
+#include "base/check.h"
 #include "base/json/object.h"
 #include "base/rfc3339.h"
 #include "proto/key_pattern.h"
@@ -21,9 +33,16 @@
 void sr_audit_coverage_add_gap(struct sr_audit_coverage *coverage, enum sr_audit_gap gap,
                                uint64_t from_ms, uint64_t until_ms)
 {
+    sr_check(gap < SR_AUDIT_GAP_COUNT);
     const struct sr_audit_query *query = coverage->query;
     struct sr_audit_period *period = &coverage->gaps[gap];
     if (until_ms >= query->since_ms && (query->until_ms == 0 || from_ms <= query->until_ms)) {
+        if (period->count > 0 && from_ms <= period->until_ms) {
+            period->first_until_ms = 0;
+        } else if (period->count == 1) {
+            period->first_until_ms = period->until_ms;
+        }
+        period->last_from_ms = from_ms;
         period->from_ms =
             period->count++ == 0 || from_ms < period->from_ms ? from_ms : period->from_ms;
         period->until_ms = until_ms;
@@ -36,7 +55,8 @@ static void add_earlier_watchers(struct sr_audit_coverage *coverage, uint64_t fr
 {
     const struct sr_audit_query *query = coverage->query;
     if (query->since_ms > until_ms && sr_audit_query_includes_watchers(query)) {
-        coverage->gaps[SR_AUDIT_GAP_WATCHERS] = (struct sr_audit_period){1, from_ms, until_ms};
+        coverage->gaps[SR_AUDIT_GAP_WATCHERS] =
+            (struct sr_audit_period){.count = 1, .from_ms = from_ms, .until_ms = until_ms};
     }
 }
 
@@ -48,6 +68,8 @@ void sr_audit_coverage_add_moved(struct sr_audit_coverage *coverage)
 
 void sr_audit_coverage_skip(struct sr_audit_coverage *coverage, enum sr_audit_gap gap)
 {
+    /* The next entry ends only these two kinds. */
+    sr_check(gap == SR_AUDIT_GAP_MOVED || gap == SR_AUDIT_GAP_EXPIRED);
     if (coverage->gaps[gap].until_ms != UINT64_MAX) { /* otherwise it has started already */
         sr_audit_coverage_add_gap(coverage, gap, coverage->last_ms, UINT64_MAX);
     }
@@ -85,6 +107,8 @@ static const char *key_of(const struct sr_audit_coverage *coverage)
 static void add_unaudited_reads(struct sr_audit_coverage *coverage, uint64_t until_ms)
 {
     const struct sr_audit_query *query = coverage->query;
+    /* Denials and writes are recorded whatever audit.read_prefixes is, so a query for only those
+     * has no such gap. */
     if (!query->only_denied && (query->reads || !query->writes) &&
         (query->operation == NULL || sr_audit_operations_include_reads(query->operation))) {
         sr_audit_coverage_add_gap(
@@ -121,6 +145,8 @@ static void end_policy(struct sr_audit_coverage *coverage, const struct sr_audit
         sr_buf_append_u8(&text, 0);
         has_reads |= covers_key((const char *)text.data, event->had_patterns != 0, key);
     }
+    /* The log of every cluster was disabled before its first entry. That is no gap if nothing had
+     * happened yet. */
     bool is_new_cluster = entry->number == 1 && !has_records(entry) && !event->was_authenticated;
     if (!event->was_enabled && !is_new_cluster) {
         sr_audit_coverage_add_gap(coverage, SR_AUDIT_GAP_DISABLED, policy_since_ms(coverage),
@@ -138,6 +164,8 @@ static void add_change(struct sr_audit_coverage *coverage, const struct sr_audit
     if (event->type == SR_AUDIT_EVENT_AUDIT_POLICY) {
         end_policy(coverage, event);
     } else if (event->type == SR_AUDIT_EVENT_TAKEOVER) {
+        /* The new cluster continues the chain from the last entry that it has, so the chain itself
+         * does not show what the old one recorded after that. */
         sr_audit_coverage_add_gap(coverage, SR_AUDIT_GAP_RESTORED, coverage->last_ms,
                                   entry->time_ms);
     }
@@ -228,27 +256,51 @@ static const char *const texts[SR_AUDIT_GAP_COUNT][2] = {
          ": every client certificate could read and write everything."},
 };
 
+#define SPAN_CHARS (2 * SR_RFC3339_CHARS + 16)
+
+/* Writes " from A until B" to @out, without an end that is unknown, and returns @out. */
+static const char *span_text(uint64_t from_ms, uint64_t until_ms, char out[SPAN_CHARS])
+{
+    char from[SR_RFC3339_CHARS];
+    char until[SR_RFC3339_CHARS];
+    bool has_start = from_ms != 0;
+    bool has_end = until_ms != UINT64_MAX;
+    (void)snprintf(out, SPAN_CHARS, "%s%s%s%s",
+                   !has_start ? ""
+                   : has_end  ? " from "
+                              : " after ",
+                   has_start ? sr_rfc3339_text(from_ms, from) : "", has_end ? " until " : "",
+                   has_end ? sr_rfc3339_text(until_ms, until) : "");
+    return out;
+}
+
 const char *sr_audit_coverage_text(const struct sr_audit_coverage *coverage, enum sr_audit_gap gap,
                                    char out[SR_AUDIT_GAP_CHARS])
 {
     const struct sr_audit_period *period = &coverage->gaps[gap];
-    char from[SR_RFC3339_CHARS];
-    char until[SR_RFC3339_CHARS];
-    bool has_start = period->from_ms != 0;
-    bool has_end = period->until_ms != UINT64_MAX;
-    (void)snprintf(out, SR_AUDIT_GAP_CHARS, "%s%s%s%s%s%s%s", texts[gap][0],
-                   period->count > 1 ? " at times" : "",
-                   !has_start ? ""
-                   : has_end  ? " from "
-                              : " after ",
-                   has_start ? sr_rfc3339_text(period->from_ms, from) : "",
-                   has_end ? " until " : "",
-                   has_end ? sr_rfc3339_text(period->until_ms, until) : "", texts[gap][1]);
-    return period->count > 0 ? out : NULL;
+    char first[SPAN_CHARS];
+    char last[SPAN_CHARS];
+    char between[48] = "";
+    if (period->count < 2 || period->first_until_ms == 0) {
+        (void)snprintf(out, SR_AUDIT_GAP_CHARS, "%s%s%s%s", texts[gap][0],
+                       period->count > 1 ? " at times" : "",
+                       span_text(period->from_ms, period->until_ms, first), texts[gap][1]);
+        return period->count > 0 ? out : NULL;
+    }
+    if (period->count > 2) {
+        (void)snprintf(between, sizeof(between), ", %" PRIu64 " more time%s after that,",
+                       period->count - 2, period->count > 3 ? "s" : "");
+    }
+    (void)snprintf(out, SR_AUDIT_GAP_CHARS, "%s%s%s and%s%s", texts[gap][0],
+                   span_text(period->from_ms, period->first_until_ms, first), between,
+                   span_text(period->last_from_ms, period->until_ms, last), texts[gap][1]);
+    return out;
 }
 
 bool sr_audit_coverage_is_complete(const struct sr_audit_coverage *coverage, bool is_empty)
 {
+    /* A gap that could hide only denials, or the reads of keys that the query does not name,
+     * matters only if the result is taken to show that there were none. */
     bool needs_all = is_empty || coverage->query->only_denied;
     for (enum sr_audit_gap gap = 0; gap < SR_AUDIT_GAP_UNAUTHENTICATED; gap++) {
         if (coverage->gaps[gap].count > 0 && (gap < SR_AUDIT_GAP_OTHER_READS || needs_all)) {

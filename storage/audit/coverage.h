@@ -11,7 +11,7 @@
 #include "proto/audit.pb-c.h"
 #include "storage/audit/query.h"
 
-#define SR_AUDIT_GAP_CHARS 320
+#define SR_AUDIT_GAP_CHARS 384
 
 enum sr_audit_gap {
     /* These concern every query. */
@@ -40,6 +40,9 @@ struct sr_audit_coverage {
         uint64_t count;    /* of such gaps that overlap the query's period */
         uint64_t from_ms;  /* the start of the first; 0: unknown */
         uint64_t until_ms; /* the end of the last; UINT64_MAX: it has not ended */
+        /* With several gaps, the end of the first and the start of the last. `first_until_ms` is 0
+         * if the gaps overlap or are out of order. */
+        uint64_t first_until_ms, last_from_ms;
     } gaps[SR_AUDIT_GAP_COUNT];
     uint64_t first_ms, last_ms;  /* of the entries so far */
     uint64_t policy_ms, auth_ms; /* of the last entry that states each setting */

@@ -1,6 +1,14 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
  * Describes a message by walking its fields. The message nesting limit bounds the recursion.
+ *
+ * The audit log is kept for years, and no erasure removes anything from it. So an entry may name
+ * keys, but must never contain a value or a secret. Fields of the type `bytes`, which is the type
+ * of values, are therefore omitted unless they are known to name records. Strings are included
+ * unless their names suggest a secret.
+ *
+ * Apply describes commands with these functions, and the text is hashed into the chain. A change in
+ * the text of an existing command would make members of two releases diverge.
  */
 #include "storage/audit/describe.h"
 
@@ -44,6 +52,7 @@ void sr_audit_detail(struct sr_audit_description *description, const char *name,
     struct sr_buf *out = &description->detail;
     char value[2 * TEXT_BYTES_MAX + 3];
     va_list arguments;
+    /* The block would truncate the rest anyway, and a request can have very many fields. */
     if (out->size >= SR_AUDIT_FIELD_BYTES_MAX) {
         return;
     }
@@ -78,6 +87,8 @@ void sr_audit_detail_text(struct sr_audit_description *description, const char *
 
 static void add_number(struct sr_audit_description *description, const char *name, uint64_t value)
 {
+    /* Protobuf does not distinguish 0 from an absent field, so readers take a missing number for
+     * 0. */
     if (value != 0) {
         sr_audit_detail(description, name, "%" PRIu64, value);
     }
@@ -92,6 +103,7 @@ static bool is_id(const ProtobufCFieldDescriptor *field)
         "restarting", "store_id", "prefix_id",       "repair_verified"};
     for (size_t i = 0; i < sizeof(names) / sizeof(names[0]); i++) {
         if (strcmp(field->name, names[i]) == 0) {
+            /* The ID of a pending action is a counter, which the command prints in decimal. */
             return field != protobuf_c_message_descriptor_get_field_by_name(
                                 &strongroom__v1__pending_action_request__descriptor, "id");
         }
@@ -193,6 +205,7 @@ void sr_audit_describe(struct sr_audit_description *description, const ProtobufC
         }
         return;
     }
+    /* These requests are described by their keys. Their other fields are not walked. */
     if (sr_audit_keys_of(&description->keys, request)) {
         return;
     }
@@ -205,6 +218,7 @@ void sr_audit_describe(struct sr_audit_description *description, const ProtobufC
     for (unsigned i = 0; i < request->descriptor->n_fields; i++) {
         const ProtobufCFieldDescriptor *field = &request->descriptor->fields[i];
         const void *values = member(request, field->offset);
+        /* The members of a oneof share their memory, so only the one that is set may be read. */
         size_t count = !is_oneof(field) || is_oneof_set(request, field);
         if (field->label == PROTOBUF_C_LABEL_REPEATED) {
             count = *(const size_t *)member(request, field->quantifier_offset);

@@ -2,6 +2,10 @@
  *
  * Parses the detail of an audit entry. Clients choose the quoted values, such as a reason, so a
  * search for a substring would let them forge fields. Within a value, a quote is doubled.
+ *
+ * The detail is a list of NAME=VALUE, separated by spaces. A long one is truncated, possibly within
+ * a quoted value, and an export can be edited. So any bytes are accepted, an open quote ends with
+ * the detail, and each call consumes at least one byte.
  */
 #include "storage/audit/detail.h"
 

@@ -1,6 +1,10 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
  * Converts entries of the audit log to JSON. Their bytes come from clients, and need not be text.
+ *
+ * There are two forms. An auditor gets the entire entry. The export of a subject is given to that
+ * person, but one call can concern many people. So sr_audit_access_json keeps only the keys that
+ * touch the subject, and removes the bounds and the details that could name someone else.
  */
 #include "storage/audit/entry_json.h"
 
@@ -98,6 +102,7 @@ static json_t *access_line(struct sr_audit_entry entry, json_t *keys, bool is_po
     SR_AUTO(sr_buf_wipe) struct sr_buf detail = {0};
     append_own_details(entry.fields[SR_AUDIT_DETAIL], &detail);
     entry.fields[SR_AUDIT_DETAIL] = sr_buf_bytes(&detail);
+    /* The application chooses these texts, and they can name the person whom it was looking for. */
     if (is_possible) {
         entry.fields[SR_AUDIT_PURPOSE] = entry.fields[SR_AUDIT_CORRELATION_ID] = sr_bytes_of("");
     }
@@ -146,6 +151,7 @@ json_t *sr_audit_access_json(const struct sr_audit_entry *entry, struct sr_bytes
         }
         has_outer_range[(uint8_t)key.use] |= !is_inside;
         is_possible &= !is_own;
+        /* A start outside the subject can name another person, so the subject stands in for it. */
         json_t *one = key_json(key.use, is_inside ? key.begin : subject);
         if (key.end.size > 0) {
             sr_json_set_bool(one, "range", true);

@@ -2,6 +2,9 @@
  *
  * Decodes an entry by reading its detail once. Two tables define what each operation and each field
  * means. A search decodes every entry that it passes, so only one with a text allocates memory.
+ *
+ * The log has entries of every earlier release, and an export can have those of a later one. So an
+ * unknown operation is SR_AUDIT_EVENT_OTHER, an unknown field is skipped, and decoding never fails.
  */
 #include "storage/audit/event.h"
 
@@ -75,6 +78,7 @@ static const struct field {
     MARK("grace_period_ms", GRACE_PERIOD),
     MARK("own_date", OWN_DATE),
     MARK("reinstated", REINSTATED),
+    MARK("release_hold", RELEASE_HOLD),
     MARK("retained_until", RETAINED_UNTIL),
     MARK("retention_unknown", RETENTION_UNKNOWN),
     MARK("shortened", SHORTENED),
@@ -140,6 +144,7 @@ static size_t find_field(struct sr_bytes name)
 
 static uint64_t parse_number(struct sr_bytes digits, int base)
 {
+    /* The digits have no terminating zero. Too many of them give 0, like an absent field. */
     char text[24] = {0};
     if (digits.size > 0 && digits.size < sizeof(text)) {
         memcpy(text, digits.data, digits.size);
@@ -200,6 +205,8 @@ void sr_audit_event_decode(const struct sr_audit_entry *entry, struct sr_audit_e
             set_field(ret, &fields[i], quoted);
         }
     }
+    /* Both have the same operation. Only these fields show that the request has destroyed
+     * nothing. */
     if (ret->type == SR_AUDIT_EVENT_ERASURE_IMMEDIATE &&
         (sr_audit_event_has(ret, SR_AUDIT_MARK_GRACE_PERIOD) ||
          sr_audit_event_has(ret, SR_AUDIT_MARK_DEFERRED))) {
@@ -252,6 +259,7 @@ static bool deletes_keys(const struct sr_audit_entry *entry)
 
 bool sr_audit_event_removes_records(const struct sr_audit_event *event)
 {
+    /* A large erasure or purge has an entry for each step, and must be counted only once. */
     if (sr_audit_event_has(event, SR_AUDIT_MARK_CONTINUED)) {
         return false;
     }

@@ -57,6 +57,7 @@ enum sr_audit_mark {
     SR_AUDIT_MARK_OWN_DATE,          /* the subject had a retain-until date */
     SR_AUDIT_MARK_RECORDS,           /* the entry states a number of records */
     SR_AUDIT_MARK_REINSTATED,        /* a revoked identity is accepted again */
+    SR_AUDIT_MARK_RELEASE_HOLD,      /* a step in the release of a legal hold */
     SR_AUDIT_MARK_RETAINED_UNTIL,    /* the subject's retention had not passed */
     SR_AUDIT_MARK_RETENTION_UNKNOWN, /* it may not have */
     SR_AUDIT_MARK_SHORTENED,         /* a retention was shortened */

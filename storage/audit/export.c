@@ -1,6 +1,10 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
  * Writes and reads the size-prefixed chunks of an audit export.
+ *
+ * An export leaves the cluster, and anyone who has the file can edit it. This reader checks only
+ * the framing, and presents the file as a copy of the log, which verify.c checks like that of a
+ * node. It reads the file once from start to end, and has one chunk in memory.
  */
 #include "storage/audit/export.h"
 
@@ -23,6 +27,7 @@ static int read_chunk(struct sr_audit_export *export, struct sr_bytes *ret, stru
     uint8_t packed[4];
     if (fread(packed, sizeof(packed), 1, export->file) == 1) {
         size_t size = sr_get_u32(packed);
+        /* An edited size could otherwise allocate 4 GiB. */
         if (size == 0 || size > SR_AUDIT_BLOCK_BYTES_MAX) {
             return sr_err_set(err, SR_CORRUPT, "edited: invalid chunk size %zu", size);
         }
@@ -48,6 +53,7 @@ static int next_block(struct sr_audit_copy *copy, struct sr_audit_block *ret, st
     if (!sr_audit_block_open(chunk, ret)) {
         return sr_audit_corrupt(err, number, "edited: invalid block");
     }
+    /* The verification ends at the head, and would never notice what has been appended. */
     if (ret->first == number && sr_audit_link_equal(&ret->end, &copy->checkpoint.head) &&
         fgetc(export->file) != EOF) {
         return sr_audit_corrupt(err, ret->end.number + 1, "replayed: trailing data after the head");
@@ -66,6 +72,7 @@ static int find_start(struct sr_audit_export *export, struct sr_err *err)
     SR_TRY(read_chunk(export, &export->first, err));
     if (sr_audit_block_open(export->first, &block) &&
         block.first <= checkpoint->prune_record.base.number) {
+        /* The chain then starts after the expired entries, and not after the moved ones. */
         checkpoint->prune_record = checkpoint->expiry;
     }
     return SR_OK;

@@ -6,6 +6,15 @@
  * A key has a term for each of its paths: "a/b/c" has "a", "a/b", and "a/b/c". So subjects are
  * indexed whatever their patterns are. A range also has a term for the innermost directory that
  * contains it, and a search looks up each directory above its key.
+ *
+ * A search for one person's accesses would otherwise read years of entries. With the index, it
+ * reads only the blocks that have a term of each of its conditions, and then matches their entries
+ * exactly (query.c). Selecting too much therefore costs only time, but a block that is omitted
+ * would be missing from an audit. Wherever a condition cannot be expressed in terms, it selects
+ * all.
+ *
+ * Three fixed terms mark the blocks that have a denial, that show a gap (coverage.c), or that show
+ * how the times of the entries are ordered.
  */
 #include "storage/audit/index.h"
 
@@ -83,6 +92,8 @@ static void post_keys(struct sr_audit_indexer *indexer, struct sr_bytes keys)
             post(indexer, term_of(KIND_PATH, key.begin.data, ends[i]), indexer->block);
             directory = is_within(&key, ends[i]) ? ends[i] + 1 : directory;
         }
+        /* The keys inside a range have no terms of their own. A range that leaves every directory
+         * has the term of the empty one, which each search for a key looks up. */
         if (key.end.size > 0) {
             post(indexer, term_of(KIND_RANGE, key.begin.data, directory), indexer->block);
         }
@@ -154,6 +165,8 @@ static void add_entry(void *arg, const struct sr_audit_entry *entry)
 {
     struct sr_audit_indexer *indexer = arg;
     for (unsigned i = 0; i < SR_AUDIT_FIELDS; i++) {
+        /* A field that is unchanged within a block points to the same bytes, and has its
+         * postings. */
         if (entry->fields[i].data != indexer->previous.fields[i].data) {
             post_field(indexer, i, entry->fields[i]);
         }
@@ -162,6 +175,8 @@ static void add_entry(void *arg, const struct sr_audit_entry *entry)
     if (sr_audit_entry_is_denial(entry)) {
         post(indexer, TERM_DENIED, indexer->block);
     }
+    /* A clock was wrong. A search needs both entries to notice that, and to warn that its period
+     * may exclude entries by a wrong time. */
     if (entry->time_ms + SR_AUDIT_DISORDER_MS_MAX < indexer->max_ms) {
         post(indexer, TERM_TIME, indexer->max_block);
         post(indexer, TERM_TIME, indexer->block);
@@ -192,6 +207,7 @@ int sr_audit_indexer_add(struct sr_audit_indexer *indexer, const struct sr_audit
     indexer->last = block->end.number;
     indexer->bytes += block->bytes.size;
     indexer->block = (uint16_t)(block->first - indexer->first);
+    /* The caller may reuse one buffer for all blocks, so an equal address would prove nothing. */
     indexer->previous = (struct sr_audit_entry){0};
     return sr_audit_block_each(block, add_entry, indexer, err);
 }
@@ -216,6 +232,7 @@ struct sr_bytes sr_audit_chunk(struct sr_bytes postings, size_t number)
 
 void sr_audit_indexer_finish(struct sr_audit_indexer *indexer)
 {
+    /* With the extremes of each page, a search also notices disorder between two pages. */
     post(indexer, TERM_TIME, indexer->min_block);
     post(indexer, TERM_TIME, indexer->max_block);
     SR_AUTO(sr_buf_wipe) struct sr_buf native = SR_TAKE(indexer->postings);
@@ -237,6 +254,8 @@ void sr_audit_indexer_finish(struct sr_audit_indexer *indexer)
     struct sr_bytes chunk;
     for (size_t i = 0; (chunk = sr_audit_chunk(sr_buf_bytes(&indexer->postings), i)).size > 0;
          i++) {
+        /* The header has the last term of each chunk, so a lookup reads only the chunks that it
+         * needs. */
         sr_buf_append(&indexer->header, chunk.data + chunk.size - POSTING_BYTES, 4);
     }
 }
@@ -275,6 +294,8 @@ static int look_up(const struct sr_audit_page *page, uint32_t term, uint64_t bit
                    struct sr_err *err)
 {
     uint32_t bound = 0;
+    /* The postings of one term can continue in the next chunk, so this ends only after a chunk
+     * whose last term is higher. */
     for (size_t i = 0; i < page->bounds.size / 4 && bound <= term; i++) {
         struct sr_bytes chunk = {0};
         bound = sr_get_u32(page->bounds.data + 4 * i);
@@ -303,6 +324,8 @@ static struct condition key_condition(struct sr_bytes key, bool is_prefix)
     size_t ends[PATHS_MAX];
     size_t count = split(key, '/', ends, PATHS_MAX);
     size_t directories = count - (ends[count - 1] == key.size);
+    /* A prefix can end within a part: "a/b" also matches "a/bc". Only its complete parts have terms
+     * that all of its keys share. */
     count = is_prefix ? directories : count;
     if (key.size == 0 || count == 0) {
         return (struct condition){0};

@@ -1,12 +1,18 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
  * Lists the keys of requests, and searches such lists.
+ *
+ * The log must show who has seen or changed a record. One request can do both, so each item has a
+ * use. A write that returns the previous value is also a read, and a comparison is listed because
+ * its result reveals something about the value. A range is stored by its bounds, and not by the
+ * keys that it had, so a search tests whether a key is within it.
  */
 #include "storage/audit/key_list.h"
 
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/check.h"
 #include "proto/blob.pb-c.h"
 #include "proto/command.pb-c.h"
 #include "proto/limits.h"
@@ -20,6 +26,8 @@ static const struct sr_bytes no_end = {(const uint8_t *)"", 1};
 static void add_bound(struct sr_buf *keys, struct sr_bytes bound)
 {
     uint8_t varint[10];
+    /* One byte more than the longest key keeps the order of the bound relative to all valid
+     * keys. */
     size_t size = bound.size <= SR_KEY_BYTES_MAX ? bound.size : SR_KEY_BYTES_MAX + 1;
     sr_buf_append(keys, varint, (size_t)(sr_put_varint(varint, size) - varint));
     sr_buf_append(keys, bound.data, size);
@@ -37,11 +45,13 @@ void sr_audit_keys_add_prefix(struct sr_buf *keys, enum sr_audit_use use, struct
 {
     struct sr_bytes end = {prefix.data,
                            prefix.size < SR_KEY_BYTES_MAX ? prefix.size : SR_KEY_BYTES_MAX};
+    /* The end is the prefix with its last byte raised, and 0xff cannot be raised. */
     while (end.size > 0 && end.data[end.size - 1] == 0xff) {
         end.size--;
     }
     sr_audit_keys_add(keys, use, prefix, end.size > 0 ? end : no_end);
     if (end.size > 0) {
+        /* The end was appended last, so its copy is raised in place. */
         keys->data[keys->size - 1]++;
     }
 }
@@ -81,6 +91,7 @@ static void add_branch(struct sr_buf *keys, Etcdserverpb__RequestOp *const *ops,
 void sr_audit_keys_of_txn(struct sr_buf *keys, const Etcdserverpb__TxnRequest *txn,
                           struct sr_reader *path)
 {
+    /* Without a path, it is unknown which branch runs, so both are listed. */
     bool succeeded = path != NULL && sr_read_u8(path) != 0;
     for (size_t i = 0; i < txn->n_compare; i++) {
         sr_audit_keys_add(keys, SR_AUDIT_COMPARE, sr_bytes_from(txn->compare[i]->key),
@@ -167,6 +178,7 @@ void sr_audit_keys_sort(struct sr_buf *keys)
     if (count < 2) {
         return;
     }
+    /* The items point into the old buffer, so the sorted list needs a new one. */
     struct sr_buf unsorted = SR_TAKE(*keys);
     qsort(items, count, sizeof(*items), compare_items);
     for (size_t i = 0; i < count; i++) {
@@ -192,6 +204,8 @@ struct sr_bytes sr_audit_keys_take(struct sr_reader *reader, size_t bytes_max)
 
 bool sr_audit_keys_truncate(struct sr_buf *keys, size_t bytes_max)
 {
+    /* The limit on a bound below must not wrap around. */
+    sr_check(bytes_max >= 1024);
     struct sr_reader reader = sr_reader_of(keys->data, keys->size);
     struct sr_audit_key key;
     if (keys->size <= bytes_max) {
@@ -199,6 +213,7 @@ bool sr_audit_keys_truncate(struct sr_buf *keys, size_t bytes_max)
     }
     keys->size = sr_audit_keys_take(&reader, bytes_max).size;
     reader = sr_reader_of(keys->data, keys->size);
+    /* The first item is always taken, even if it alone is too long. */
     if (keys->size > bytes_max && sr_audit_keys_next(&reader, &key)) {
         struct sr_buf first = {0};
         size_t max = bytes_max / 2 - 8;
@@ -216,6 +231,7 @@ bool sr_audit_keys_match(struct sr_bytes keys, struct sr_bytes wanted, bool is_p
     struct sr_reader reader = sr_reader_of(keys.data, keys.size);
     struct sr_audit_key key;
     while (sr_audit_keys_next(&reader, &key)) {
+        /* A key or a range that starts below the prefix then compares as equal to it. */
         if (is_prefix && key.begin.size > wanted.size) {
             key.begin.size = wanted.size;
         }

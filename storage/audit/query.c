@@ -1,6 +1,10 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
  * Matches the entries of the audit log with a query.
+ *
+ * The index only selects blocks, so these rules decide what a search returns. The filter that
+ * sr_audit_query_filter derives must admit every entry that sr_audit_query_matches accepts. It may
+ * admit more: it has no condition on the purpose, the correlation ID, or the use of a key.
  */
 #include "storage/audit/query.h"
 
@@ -22,6 +26,7 @@ struct sr_bytes sr_audit_operations_take(const char **list)
 
 bool sr_audit_operation_selects(struct sr_bytes wanted, struct sr_bytes operation)
 {
+    /* A group ends at a dot, so "auth.user" does not select "auth.user_add". */
     if (operation.size > wanted.size && operation.data[wanted.size] == '.') {
         operation.size = wanted.size;
     }
@@ -67,6 +72,7 @@ static bool is_correlated(struct sr_bytes id, const char *wanted)
 
 bool sr_audit_query_includes_watchers(const struct sr_audit_query *query)
 {
+    /* A query for a period alone would otherwise return every watcher since the log began. */
     bool names_key_or_caller = query->key != NULL || query->user != NULL ||
                                query->on_behalf_of != NULL || query->purpose != NULL ||
                                query->correlation_id != NULL;
@@ -83,7 +89,8 @@ static bool use_matches(const struct sr_audit_query *query, const struct sr_audi
     }
     if (use == SR_AUDIT_ABOUT) { /* an erasure hides, restores, or deletes its subject's records */
         return query->writes && sr_audit_operations_match(
-                                    "erasure.erase,erasure.cancel,erasure.confirm,erasure.destroy",
+                                    "erasure.erase,erasure.approve,erasure.suspend,erasure.cancel,"
+                                    "erasure.confirm,erasure.destroy",
                                     entry->fields[SR_AUDIT_OPERATION]);
     }
     return use == SR_AUDIT_READ || use == SR_AUDIT_COMPARE ? query->reads : query->writes;
@@ -95,6 +102,8 @@ static bool keys_match(const struct sr_audit_query *query, const struct sr_audit
     struct sr_reader reader = sr_reader_of(keys.data, keys.size);
     struct sr_audit_key key;
     bool matches = query->key == NULL && !query->reads && !query->writes;
+    /* The same item must have both the key and the use. Otherwise a transaction that reads this key
+     * and writes another would count as a write of this one. */
     for (size_t at = 0; !matches && sr_audit_keys_next(&reader, &key); at = reader.offset) {
         struct sr_bytes one = {keys.data + at, reader.offset - at};
         matches = use_matches(query, entry, key.use) &&
@@ -106,6 +115,8 @@ static bool keys_match(const struct sr_audit_query *query, const struct sr_audit
 
 bool sr_audit_query_matches(const struct sr_audit_query *query, const struct sr_audit_entry *entry)
 {
+    /* A watcher has one entry, at its creation, but receives values for as long as it is open. So
+     * one from before the period may have read in it. */
     return (entry->time_ms >= query->since_ms ||
             (field_equals(entry, SR_AUDIT_OPERATION, "watch") && !sr_audit_entry_is_denial(entry) &&
              sr_audit_query_includes_watchers(query))) &&

@@ -1,6 +1,10 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
  * Compares the bounds of a range with a subject's prefix, and with the subject patterns.
+ *
+ * A read of a range within one subject is an access to that person. A range across subjects shows
+ * only who may have been read, and treating it as an access to each would flood every person's
+ * history. The results depend on the bounds alone, and not on which keys exist.
  */
 #include "storage/audit/scope.h"
 
@@ -27,6 +31,7 @@ bool sr_audit_key_is_within(const struct sr_audit_key *key, struct sr_bytes pref
     }
     SR_AUTO(sr_buf_wipe) struct sr_buf end = {0};
     sr_append_prefix_end(prefix, &end);
+    /* As in etcd, a single zero byte means that the range has no end, although it sorts first. */
     bool is_unbounded = key->end.size == 1 && key->end.data[0] == 0;
     return !is_unbounded && sr_bytes_compare(key->end, sr_buf_bytes(&end)) <= 0;
 }

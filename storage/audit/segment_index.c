@@ -3,6 +3,13 @@
  * Encodes the index of a segment. Each item but the hash follows its size, a u32:
  *
  *    previous hash 32, excerpt, and the header and postings of each page
+ *
+ * A segment has old blocks that were moved to the backup targets. Its index lets a search skip the
+ * download of a segment without a match. The search must still see the gaps of that time, so the
+ * excerpt has the blocks that show them.
+ *
+ * A forged index could hide entries. So each index has the hash of the previous one, and the signed
+ * checkpoint has the hash of the newest. sr_audit_segment_index_search follows that chain backward.
  */
 #include "storage/audit/segment_index.h"
 
@@ -40,6 +47,7 @@ static int add_page(struct sr_reader *blocks, struct sr_buf *pages, struct sr_bu
                     struct sr_err *err)
 {
     SR_AUTO(sr_audit_indexer_close) struct sr_audit_indexer indexer = {0};
+    /* The excerpt depends on the finished page, so the same blocks are read a second time. */
     struct sr_reader again = *blocks;
     struct sr_audit_block block;
     while (sr_reader_left(blocks) > 0 && sr_audit_indexer_has_space(&indexer)) {
@@ -124,6 +132,7 @@ int sr_audit_segment_index_search(struct sr_bytes index, uint8_t hash[SR_AUDIT_H
     if (memcmp(actual, hash, sizeof(actual)) != 0) {
         return sr_err_set(err, SR_CORRUPT, "the index does not have the expected hash");
     }
+    /* This hash can be trusted only now that the index which contains it has been verified. */
     sr_read_copy(&reader, hash, SR_AUDIT_HASH_BYTES);
     struct sr_audit_selection selection = {0};
     int status = sr_audit_segment_index_select(index, filters, false, &selection, err);

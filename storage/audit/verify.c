@@ -2,6 +2,16 @@
  *
  * Verifies copies in lockstep: the copy that lags most reads the next block, so that the copies can
  * be compared at every block boundary.
+ *
+ * An attacker who controls a copy can compute a new chain for edited entries. A consistent chain
+ * therefore proves little, and each block is checked against everything else that is known:
+ *
+ *   1. It must continue the chain of its copy.
+ *   2. It must agree with the other copies, with its signed checkpoint, and with the anchors.
+ *   3. At the head, the chain must have recorded its own pruning, and have reached the anchors.
+ *
+ * No copy is more than one block ahead of the slowest one that has not ended, so the memory does
+ * not depend on the length of the log. A block is passed on only after all copies have reached it.
  */
 #include "storage/audit/verify.h"
 
@@ -64,6 +74,8 @@ static int check_other_copies(const struct sr_audit_check *check, const struct s
 {
     for (size_t i = 0; i < check->copy_count; i++) {
         const struct sr_audit_copy *other = check->copies[i];
+        /* Equal chains have the same block boundaries. So a copy that stands within this block
+         * differs too, and not only one with another hash at its end. */
         if (other->at.number >= first && other->at.number <= copy->at.number &&
             !sr_audit_link_equal(&other->at, &copy->at)) {
             return sr_err_set(err, SR_CORRUPT,
@@ -90,18 +102,21 @@ static void find_prune_entry(void *arg, const struct sr_audit_entry *entry)
 static int check_ends(const struct sr_audit_check *check, const struct sr_audit_copy *copy,
                       struct sr_err *err)
 {
+    /* A copy that has skipped blocks may have skipped that entry. */
     if (copy->checkpoint.prune_record.base.number > 0 && copy->prune_entry == 0 &&
         !copy->is_partial && !copy->has_gaps) {
         return sr_audit_corrupt(
             err, copy->checkpoint.prune_record.base.number,
             "deleted: the log starts after this entry, but no entry records the pruning");
     }
+    /* Otherwise a forger could start the log after the last anchor, and so escape them all. */
     if (copy->anchor > 0 && copy->confirmed <= copy->checkpoint.prune_record.base.number) {
         return sr_audit_corrupt(
             err, copy->checkpoint.prune_record.base.number + 1,
             "unanchored: the log starts here, and no anchor confirms any of it");
     }
     for (size_t i = copy->anchor; i < check->anchor_count; i++) {
+        /* An export from before an anchor was made cannot have reached it. */
         if (check->anchors[i].time_ms < copy->checkpoint.message->time_ms ||
             check->anchors[i].time_ms == 0 || copy->is_current) {
             return sr_err_set(err, SR_CORRUPT,
@@ -121,6 +136,8 @@ static int advance(const struct sr_audit_check *check, struct sr_audit_copy *cop
     if (copy->is_linked) {
         return sr_audit_link_advance(&copy->at, block, err);
     }
+    /* The anchors and the links within the gap cannot be checked, and would be reported as forks.
+     * The last link stays, because it is the head. */
     while (copy->anchor < check->anchor_count &&
            check->anchors[copy->anchor].link.number < block->first) {
         copy->anchor++;
@@ -185,6 +202,7 @@ static int deliver(const struct sr_audit_check *check, uint64_t *last, struct sr
     struct sr_audit_copy *copy = NULL;
     while ((copy = next_pending(check)) != NULL) {
         copy->is_pending = false;
+        /* Several copies have the same block, and it is passed on only once. */
         if (copy->block.first > *last) {
             SR_TRY(check->each(check->arg, &copy->block, err));
         } else if (copy->at.number != *last) {

@@ -12,7 +12,7 @@
 struct sr_subject_keys_name sr_key_page_name(const struct sr_subject_keys_name *head,
                                              uint32_t number, const struct sr_key_page *page)
 {
-    struct sr_subject_keys_name name = {.lineage = head->lineage,
+    struct sr_subject_keys_name name = {.folder_id = head->folder_id,
                                         .cluster_id = head->cluster_id,
                                         .page = number,
                                         .point.version = page->version,

@@ -60,7 +60,7 @@ void sr_subject_keys_name(struct sr_subject_keys_name *name)
     }
     (void)snprintf(name->text, sizeof(name->text),
                    FOLDER "/%016" PRIx64 "/%016" PRIx64 "%s-%016" PRIx64 "-%016" PRIx64 ".%s",
-                   name->lineage, name->cluster_id, position, name->point.version, name->key_tag,
+                   name->folder_id, name->cluster_id, position, name->point.version, name->key_tag,
                    name->page == SR_SUBJECT_HEAD ? "srk" : "srs");
 }
 
@@ -84,7 +84,7 @@ static uint64_t parse_number(const char **at)
 bool sr_subject_keys_parse(const char *text, struct sr_subject_keys_name *ret)
 {
     const char *at = text + strnlen(text, strlen(FOLDER));
-    *ret = (struct sr_subject_keys_name){.lineage = parse_number(&at)};
+    *ret = (struct sr_subject_keys_name){.folder_id = parse_number(&at)};
     ret->cluster_id = parse_number(&at);
     if (strncmp(at, PAGE_WORD, strlen(PAGE_WORD)) == 0) {
         at += strlen(PAGE_WORD);
@@ -392,21 +392,21 @@ static void sort_and_merge(struct sr_subject_keys_list *list)
 
 static int list_with(int (*list_objects)(struct sr_target *, const char *, sr_target_each_cb,
                                          void *, struct sr_err *),
-                     struct sr_target *target, uint64_t lineage, struct listing listing,
+                     struct sr_target *target, uint64_t folder_id, struct listing listing,
                      struct sr_err *err)
 {
     char prefix[32];
-    (void)snprintf(prefix, sizeof(prefix), "subjects/%016" PRIx64 "/", lineage);
+    (void)snprintf(prefix, sizeof(prefix), "subjects/%016" PRIx64 "/", folder_id);
     listing.list->count = 0;
     SR_TRY(list_objects(target, prefix, add_name, &listing, err));
     sort_and_merge(listing.list);
     return SR_OK;
 }
 
-int sr_subject_keys_list(struct sr_target *target, uint64_t lineage,
+int sr_subject_keys_list(struct sr_target *target, uint64_t folder_id,
                          struct sr_subject_keys_list *list, struct sr_err *err)
 {
-    return list_with(sr_target_list, target, lineage, (struct listing){.list = list}, err);
+    return list_with(sr_target_list, target, folder_id, (struct listing){.list = list}, err);
 }
 
 static int list_readable(struct sr_target *target, const char *prefix, sr_target_each_cb each,
@@ -415,18 +415,18 @@ static int list_readable(struct sr_target *target, const char *prefix, sr_target
     return sr_target_list_readable(target, prefix, NULL, each, arg, err);
 }
 
-int sr_subject_keys_list_readable(struct sr_target *target, uint64_t lineage,
+int sr_subject_keys_list_readable(struct sr_target *target, uint64_t folder_id,
                                   struct sr_subject_keys_list *list, struct sr_err *err)
 {
-    return list_with(list_readable, target, lineage, (struct listing){.list = list}, err);
+    return list_with(list_readable, target, folder_id, (struct listing){.list = list}, err);
 }
 
-int sr_subject_keys_list_versions(struct sr_target *target, uint64_t lineage,
+int sr_subject_keys_list_versions(struct sr_target *target, uint64_t folder_id,
                                   struct sr_subject_keys_list *list,
                                   sr_soft_deleted_cb on_soft_deleted, void *arg, struct sr_err *err)
 {
     struct listing listing = {list, on_soft_deleted, arg};
-    return list_with(sr_target_list_versions, target, lineage, listing, err);
+    return list_with(sr_target_list_versions, target, folder_id, listing, err);
 }
 
 int sr_subject_keys_put(struct sr_target *target, const struct sr_subject_keys_name *name,

@@ -5,8 +5,8 @@
  * overwritten by another: a newer head has a name that sorts later, so a late writer cannot replace
  * it with an older one.
  *
- *   subjects/LINEAGE/CLUSTER-EPOCH-INDEX-VERSION-KEYTAG.srk    a head; hexadecimal
- *   subjects/LINEAGE/CLUSTER-page-NUMBER-VERSION-HASH.srs      a page
+ *   subjects/FOLDER/CLUSTER-EPOCH-INDEX-VERSION-KEYTAG.srk    a head; hexadecimal
+ *   subjects/FOLDER/CLUSTER-page-NUMBER-VERSION-HASH.srs      a page
  *
  * Every backup depends on these objects, so each has a *mirror*: the same bytes, under its name
  * with the suffix ".mirror" (decision 0374). The other object is the *primary*.
@@ -33,7 +33,7 @@
 #include "storage/target/versions.h"
 
 struct sr_subject_keys_name {
-    uint64_t lineage;
+    uint64_t folder_id; /* stored as ErasureState.lineage; unrelated to the lineage of promotions */
     uint64_t cluster_id;
     uint32_t page;                  /* its number, or SR_SUBJECT_HEAD */
     struct sr_subjects_point point; /* the name lacks the rows, and that of a page also the epoch */
@@ -91,18 +91,19 @@ static inline void sr_subject_keys_list_close(struct sr_subject_keys_list *list)
     sr_free(list->names);
 }
 
-/* Replaces @list with the objects of all clusters of @lineage. SR_LIMIT, or the target's error. */
-int sr_subject_keys_list(struct sr_target *target, uint64_t lineage,
+/* Replaces @list with the objects of all clusters of @folder_id. SR_LIMIT, or the target's error.
+ */
+int sr_subject_keys_list(struct sr_target *target, uint64_t folder_id,
                          struct sr_subject_keys_list *list, struct sr_err *err);
 /* The same with sr_target_list_readable, for a restore. */
-int sr_subject_keys_list_readable(struct sr_target *target, uint64_t lineage,
+int sr_subject_keys_list_readable(struct sr_target *target, uint64_t folder_id,
                                   struct sr_subject_keys_list *list, struct sr_err *err);
 /* Receives a soft-deleted head, which is valid during the call. */
 typedef void (*sr_soft_deleted_cb)(void *arg, const struct sr_subject_keys_name *name);
 /* The same with sr_target_list_versions. @list omits soft-deleted copies, which cannot be removed,
  * and whose number has no limit. Those of heads go to @on_soft_deleted, unless it is NULL. Those of
  * pages are ignored, because only a head can decrypt a page. */
-int sr_subject_keys_list_versions(struct sr_target *target, uint64_t lineage,
+int sr_subject_keys_list_versions(struct sr_target *target, uint64_t folder_id,
                                   struct sr_subject_keys_list *list,
                                   sr_soft_deleted_cb on_soft_deleted, void *arg,
                                   struct sr_err *err);

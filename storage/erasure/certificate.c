@@ -1,7 +1,14 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
+ * Signs and verifies the certificate of an erasure, which must convince an auditor after the
+ * cluster is gone. The signed bytes are a fixed context and the packed row of the register. The
+ * certificate carries its public key, so a valid signature shows only that the record is unchanged.
+ * The reader must still compare that key with the cluster's.
+ *
  * The signature covers the packed record as it is stored. Packing a record again could give other
  * bytes in a later version, so a certificate is never built a second time.
+ *
+ * In docs/erasure-path.md, which follows an erasure through all folders, this is part of step 7.
  */
 #include "storage/erasure/certificate.h"
 
@@ -17,6 +24,8 @@ int sr_erasure_certificate_sign(const Strongroom__ErasureRecord *record,
 {
     strongroom__erasure_certificate__init(&ret->message);
     sr_buf_append_text(&ret->signed_bytes, context);
+    /* The record is packed directly after the context, so one buffer has the signed bytes, and the
+     * message borrows its end. Nothing more may be appended, or the buffer could move. */
     ret->message.record = sr_binary_from(sr_message_append(&ret->signed_bytes, &record->base));
     ret->message.public_key = (ProtobufCBinaryData){sizeof(ret->public_key), ret->public_key};
     ret->message.signature = (ProtobufCBinaryData){sizeof(ret->signature), ret->signature};
@@ -32,6 +41,7 @@ void sr_erasure_certificate_close(struct sr_erasure_certificate *certificate)
 int sr_erasure_certificate_verify(const Strongroom__ErasureCertificate *certificate,
                                   struct sr_err *err)
 {
+    /* The certificate can come from a file, and the verification reads both at their full size. */
     if (certificate->public_key.len != SR_CURVE_KEY_BYTES ||
         certificate->signature.len != SR_SIGNATURE_BYTES) {
         return sr_err_set(err, SR_CORRUPT, "its key or its signature has an invalid size");
@@ -48,6 +58,8 @@ sr_erasure_certificate_record(const Strongroom__ErasureCertificate *certificate)
 {
     const Strongroom__ErasureRecord *record = sr_shared_unpack(
         &strongroom__erasure_record__descriptor, sr_bytes_from(certificate->record));
+    /* A record of a request that is still open, or was canceled, must not pass for a
+     * certificate. */
     if (record != NULL && (record->state != STRONGROOM__ERASURE_RECORD__STATE__COMPLETE ||
                            record->request == NULL || record->end == NULL)) {
         sr_shared_unref(record);

@@ -2,6 +2,13 @@
  *
  * Keeps the hidden subjects in a treap (base/treap.h), whose summaries have the next deadlines.
  * struct sr_hidden_set is never defined: a set is the root of its tree.
+ *
+ * A hidden subject is a person whose erasure can still be canceled. Reads must skip their records,
+ * and the leader must find the next grace period that ends, without visiting all of them.
+ *
+ * Apply changes the set while other threads read it. So nothing in a set is ever modified: a change
+ * returns a new root, which shares the untouched nodes with the old one. Each element is one
+ * allocation with its strings, and lasts as long as any set or undo record refers to it.
  */
 #include "storage/erasure/hidden_set.h"
 
@@ -58,6 +65,8 @@ void sr_hidden_subject_unref(const struct sr_hidden_subject *hidden)
 size_t sr_hidden_subject_cost(const struct sr_hidden_subject *hidden)
 {
     size_t size = hidden->prefix.size;
+    /* Long strings cost a multiple of their size. That bounds their total, and with it the size of
+     * a page (SR_SUBJECT_PAGE_BYTES_MAX), even if one page has them all. */
     size_t excess = size > SR_HIDDEN_LONG_BYTES ? size - SR_HIDDEN_LONG_BYTES : 0;
     size_t text_size = strlen(hidden->requester) + strlen(hidden->reason);
     excess += text_size > SR_HIDDEN_LONG_TEXT_BYTES ? text_size - SR_HIDDEN_LONG_TEXT_BYTES : 0;
@@ -80,12 +89,15 @@ static const struct sr_hidden_subject *first_of(const struct sr_hidden_subject *
                                                 const struct sr_hidden_subject *b,
                                                 bool prefers_newer_clock)
 {
+    /* Deadlines on different clocks cannot be compared. */
     if (a->clock_id != b->clock_id) {
         return (a->clock_id > b->clock_id) == prefers_newer_clock ? a : b;
     }
     if (a->deadline_ms != b->deadline_ms) {
         return a->deadline_ms < b->deadline_ms ? a : b;
     }
+    /* The shape of the tree is random, and differs between members. Without this last rule, they
+     * could choose different subjects. */
     return sr_bytes_compare(a->prefix, b->prefix) < 0 ? a : b;
 }
 

@@ -2,6 +2,11 @@
  *
  * Encrypts and decrypts subjects' values. All nodes use the same keys, so nonces cannot be
  * counters; each is 96 random bits. OpenSSL fails here only if it is misused.
+ *
+ * An erasure must also remove a key from memory. A copy of a key exists only on the stack, which is
+ * wiped at once, and in the GCM context of a cipher, which keeps the last one. So each cipher is
+ * listed in its table, and uses its context only while it holds the table's lock for reading.
+ * subject_undo.c takes that lock for writing, and can then overwrite the keys of all contexts.
  */
 #include "storage/erasure/subject_cipher.h"
 
@@ -76,6 +81,8 @@ struct sr_subject sr_subject_of(struct sr_subject_cipher *cipher, struct sr_byte
                                 struct sr_bytes ciphertext)
 {
     size_t size = sr_subject_size_in(ciphertext);
+    /* These bytes are not authenticated yet. No key has the epoch 0, so a decryption then fails
+     * before it reads beyond @ciphertext. */
     if (size == 0 || size > name.size) {
         return (struct sr_subject){0};
     }
@@ -88,6 +95,7 @@ struct sr_subject sr_subject_of(struct sr_subject_cipher *cipher, struct sr_byte
 bool sr_subject_encrypt(struct sr_subject_cipher *cipher, struct sr_bytes name, size_t subject_size,
                         struct sr_bytes value, uint8_t *out)
 {
+    sr_check(subject_size <= name.size);
     struct sr_subject subject =
         sr_subject_named(cipher, (struct sr_bytes){name.data, subject_size});
     uint8_t *end = out + value.size;
@@ -98,6 +106,8 @@ bool sr_subject_encrypt(struct sr_subject_cipher *cipher, struct sr_bytes name, 
     pthread_rwlock_rdlock(&cipher->table->lock);
     const struct sr_subject_row *row = sr_subjects_row_of(cipher->table, subject.id);
     bool is_ready = sr_subject_row_is_ready(row);
+    /* A subject without a key gets the one that the epoch key derives. That changes nothing in the
+     * table, so any node can encrypt a first write before it is proposed. */
     subject.epoch = sr_subjects_epoch_of(cipher->table, row);
     enum sr_subject_state state = sr_subjects_find_locked(cipher->table, &subject, key);
     sr_check(state == SR_SUBJECT_KNOWN || state == SR_SUBJECT_NEW);
@@ -128,6 +138,8 @@ int sr_subject_decrypt(struct sr_subject_cipher *cipher, struct sr_bytes name,
     uint8_t key[SR_KEY_BYTES];
     pthread_rwlock_rdlock(&cipher->table->lock);
     enum sr_subject_state state = sr_subjects_find_locked(cipher->table, &subject, key);
+    /* A reader whose view is from before the erasure still sees the records. The undo records give
+     * it their key until that is destroyed. */
     if (state == SR_SUBJECT_ERASED &&
         sr_subjects_find_erased(cipher->table, &subject, cipher->as_of, key)) {
         state = SR_SUBJECT_KNOWN;
@@ -136,6 +148,8 @@ int sr_subject_decrypt(struct sr_subject_cipher *cipher, struct sr_bytes name,
                      decrypt_with(cipher->gcm, key, name, ciphertext, out);
     sr_secret_wipe(key, sizeof(key));
     pthread_rwlock_unlock(&cipher->table->lock);
+    /* An erased key is expected, and its value counts as absent. A key that is merely missing must
+     * not look like that, or a loss of keys would pass for an erasure. */
     if (state == SR_SUBJECT_ERASED) {
         return SR_NOT_FOUND;
     }

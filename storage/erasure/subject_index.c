@@ -3,10 +3,16 @@
  * Maps subject IDs to rows, in a hash table with linear probing. Once it is half full, a larger one
  * is built incrementally, because rehashing millions of rows at once would block all writes for a
  * second.
+ *
+ * `index` always has every row, and is the only one that lookups use. While it grows, `larger` has
+ * exactly the rows below `larger_rows`, so an addition or a removal below that number changes both.
+ * A slot has only a row's number and some bits of its ID. The index therefore has no key, and needs
+ * no secret memory.
  */
 #include <string.h>
 #include <sys/mman.h>
 
+#include "base/check.h"
 #include "storage/encryption/aead.h"
 #include "storage/erasure/subject_impl.h"
 
@@ -44,6 +50,8 @@ static uint32_t tag_of(const uint8_t *id)
 static size_t home_of(const struct sr_subjects *table, struct sr_subject_index index,
                       const uint8_t *id)
 {
+    /* IDs are hashes, but a client can try names until their leading bits collide. It does not know
+     * the multiplier, and so cannot aim at one slot. */
     return sr_get_u64(id) * table->multiplier >> (64 - index.bits);
 }
 
@@ -51,6 +59,7 @@ static size_t home_of(const struct sr_subjects *table, struct sr_subject_index i
 static size_t probe(struct sr_subject_index index, size_t at, const uint8_t *id)
 {
     size_t mask = ((size_t)1 << index.bits) - 1;
+    /* This ends because the index is never full. */
     while (index.slots[at & mask] != 0 && (index.slots[at & mask] & ~ROW_MASK) != tag_of(id)) {
         at++;
     }
@@ -86,6 +95,9 @@ static void unset(const struct sr_subjects *table, struct sr_subject_index index
     size_t mask = ((size_t)1 << index.bits) - 1;
     const uint8_t *id = sr_subjects_row(table, number)->subject.id;
     size_t hole = (size_t)(slot_of(table, index, id) - index.slots);
+    sr_check(index.slots[hole] != 0);
+    /* A free slot ends a search, so it would cut off the later entries of this run. Each of those
+     * moves into the hole, unless that is before its home. */
     for (size_t at = (hole + 1) & mask; index.slots[at] != 0; at = (at + 1) & mask) {
         size_t home = home_of(table, index, row_in(table, index.slots[at])->subject.id);
         if (((at - home) & mask) >= ((at - hole) & mask)) {
@@ -99,6 +111,7 @@ static void unset(const struct sr_subjects *table, struct sr_subject_index index
 void sr_subject_index_open(struct sr_subjects *table)
 {
     sr_random_bytes(&table->multiplier, sizeof(table->multiplier));
+    /* An even multiplier would discard bits of the ID. */
     table->multiplier |= 1;
     table->index = index_new(4);
 }
@@ -126,6 +139,7 @@ void sr_subject_index_reserve(struct sr_subjects *table)
     for (int i = 0; i < REHASH_STEP_ROWS && table->larger_rows < table->point.rows; i++) {
         set(table, table->larger, table->larger_rows++);
     }
+    /* Removals can leave fewer rows than have been copied. */
     if (table->larger_rows >= table->point.rows) {
         index_free(table->index);
         table->index = SR_TAKE(table->larger);

@@ -2,6 +2,15 @@
  *
  * Packs and unpacks the parts of the subject table. An earlier version of a part is the current
  * one with its later changes undone.
+ *
+ * The table can have millions of rows, and an erasure must replace its key on disk and at every
+ * target. So the table is stored in parts, and only a part whose version has changed is written
+ * again. A flush or an upload names a point of the log, and apply continues meanwhile. Each part is
+ * packed under the lock, as of that point, so the parts fit together although the lock is released
+ * between them.
+ *
+ * Unpacking takes the head and then the pages in order, because a row's number is its position. The
+ * bytes come from a file, a peer, or a target, so all that is wrong with them is SR_CORRUPT.
  */
 #include "storage/erasure/subject_pages.h"
 
@@ -22,6 +31,7 @@ static int lock_at(struct sr_subjects *table, struct sr_subjects_point point, ui
 {
     pthread_rwlock_rdlock(&table->lock);
     sr_check(part <= sr_subjects_pages(point) && point.version <= table->point.version);
+    /* Otherwise the undo records for @point are wiped. Even a pin keeps only a bounded number. */
     if (point.version >= table->oldest.version) {
         return SR_OK;
     }
@@ -35,6 +45,8 @@ static uint64_t rewind_part(const struct sr_subjects *table, struct sr_subjects_
                             uint32_t part, const struct sr_subject_row **rows)
 {
     uint64_t version = table->part_versions[part];
+    /* This goes from the newest change to the oldest. If a row has changed several times, its
+     * oldest record after @point is therefore the one that stays. */
     while (version > point.version) {
         const struct sr_subject_undo *undo = sr_subjects_undo(table, version);
         if (rows != NULL) {
@@ -59,6 +71,7 @@ static void pack_head(const struct sr_subjects *table, struct sr_subjects_point 
 {
     const struct sr_subject_row *head = &table->secrets->head;
     (void)rewind_part(table, point, SR_SUBJECT_HEAD, &head);
+    /* A buffer that grows would leave a copy of the epoch key in freed memory. */
     sr_buf_reserve(out, SR_SUBJECT_HEAD_BYTES + SR_AEAD_TAG_BYTES);
     sr_buf_append_u32(out, head->subject.epoch);
     sr_buf_append(out, head->key, SR_KEY_BYTES);
@@ -104,6 +117,7 @@ static void pack_page(const struct sr_subjects *table, struct sr_subjects_point 
     uint64_t version = rewind_part(table, point, part, rows);
     size_t size = 8 + (size_t)count * SR_SUBJECT_ROW_BYTES;
     for (uint32_t i = 0; i < count; i++) {
+        /* A row without an undo record has not changed since @point. */
         rows[i] = rows[i] != NULL ? rows[i] : sr_subjects_row(table, first + i);
         const struct sr_hidden_subject *hidden = rows[i]->hidden;
         if (hidden != NULL) {
@@ -135,6 +149,8 @@ int sr_subjects_pack(struct sr_subjects *table, struct sr_subjects_point point, 
 int sr_subjects_page_key(const struct sr_subjects *table, struct sr_bytes page,
                          uint8_t ret_key[SR_KEY_BYTES], struct sr_err *err)
 {
+    /* All members derive the same key for the same page, and a page that differs in any byte gets
+     * another. */
     SR_TRY(sr_sha256(page, ret_key, err));
     sr_subject_derive(table->secrets->salt, SR_DERIVE_PAGE,
                       (struct sr_bytes){ret_key, SR_KEY_BYTES}, ret_key);
@@ -153,6 +169,7 @@ static bool unpack_head(struct sr_subjects *table, struct sr_subjects_point poin
     sr_read_copy(reader, table->secrets->salt, SR_KEY_BYTES);
     table->point.epoch = point.epoch;
     table->point.version = point.version;
+    /* Not every epoch replaces the epoch key, so its epoch can be below the table's. */
     return !reader->failed && head->subject.epoch > 0 && head->subject.epoch <= point.epoch;
 }
 
@@ -180,6 +197,8 @@ static bool unpack_hidden(const struct sr_subjects *table, struct sr_reader *rea
     hidden.deadline_ms = sr_read_u64(reader);
     hidden.deleted = sr_read_u64(reader);
     hidden.has_more_records = sr_read_u8(reader) != 0;
+    /* Reads find a hidden subject by its prefix, and apply finds it by its ID. If the two did not
+     * match, one person would be hidden, and another one erased. */
     if (reader->failed || prefix.size > SR_KEY_BYTES_MAX || !sr_subjects_can_hide(table, &hidden) ||
         sr_sha256(prefix, id, NULL) != SR_OK ||
         memcmp(id, row->subject.id, SR_SUBJECT_ID_BYTES) != 0) {
@@ -200,6 +219,8 @@ static bool unpack_row(struct sr_subjects *table, struct sr_reader *reader)
     row.created = (int64_t)sr_read_u64(reader);
     row.unused = (int64_t)sr_read_u64(reader);
     struct sr_bytes prefix = sr_read_bytes(reader, sr_read_u16(reader));
+    /* The index has one slot for an ID. With a second row, an erasure would leave a key in the
+     * first. */
     if (reader->failed || row.subject.epoch > table->point.epoch ||
         row.erased > table->point.epoch ||
         sr_subject_index_find(table, row.subject.id) != SR_NO_ROW ||
@@ -214,10 +235,12 @@ static bool unpack_page(struct sr_subjects *table, struct sr_reader *reader)
 {
     struct sr_subjects_point *point = &table->point;
     uint64_t version = sr_read_u64(reader);
+    /* Only the last page may be short. After it, rows would get the numbers of another page. */
     if (point->rows % SR_SUBJECT_PAGE_ROWS != 0 || point->rows == SR_SUBJECTS_MAX) {
         return false;
     }
     table->part_versions[sr_subjects_pages(*point) + 1] = version;
+    /* The caller may not know the table's version. It is at least that of each page. */
     point->version = version > point->version ? version : point->version;
     bool ok = true;
     do {
@@ -231,12 +254,14 @@ int sr_subjects_unpack(struct sr_subjects *table, struct sr_subjects_point point
 {
     struct sr_reader reader = sr_reader_of(parts.data, parts.size);
     pthread_rwlock_wrlock(&table->lock);
+    /* Loading makes no undo records, so the table must have none that it would invalidate. */
     sr_check(table->oldest.version == table->point.version);
     bool ok = table->secrets == NULL ? unpack_head(table, point, &reader)
                                      : table->point.epoch == point.epoch;
     while (ok && sr_reader_left(&reader) > 0) {
         ok = unpack_page(table, &reader);
     }
+    /* No earlier point of a loaded table can be packed. */
     table->oldest = table->durable = table->point;
     pthread_rwlock_unlock(&table->lock);
     return ok && table->point.version < INT64_MAX

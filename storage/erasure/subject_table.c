@@ -1,7 +1,20 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Stores subject keys in rows. Rows are in blocks that never move, so no stray copy of a key is
- * left in memory.
+ * Stores the key of each subject, so that an erasure can destroy it. The whole path of an erasure
+ * is in docs/erasure-path.md.
+ *
+ * All members must have the same keys, but the log cannot carry them, because nothing can be
+ * removed from the middle of it. So each member derives a new subject's key from the epoch key and
+ * the subject's ID, and stores it in a row. An erasure zeroes the row's key. If the epoch key could
+ * derive that key again, it is replaced too, by a one-way step.
+ *
+ * These invariants hold whenever the lock is free:
+ *
+ *   - Rows are in blocks that never move, so no stray copy of a key is left in memory.
+ *   - The rows from 0 to point.rows - 1 are in use, and the index has each ID once.
+ *   - Each change of a row or of the epoch key has first saved an undo record (subject_undo.c).
+ *   - live_count is the number of rows with a key, and `hidden` has the hidden subjects of all
+ *     rows.
  */
 #include "storage/erasure/subject_table.h"
 
@@ -35,6 +48,8 @@ struct sr_subjects *sr_subjects_new(void)
     struct sr_subjects *table = sr_zalloc(sizeof(*table));
     pthread_rwlockattr_t attributes;
     pthread_rwlockattr_init(&attributes);
+    /* By default, glibc prefers readers, and a steady load of decryptions could block apply. With
+     * this kind, a thread must never take the lock for reading twice. */
     pthread_rwlockattr_setkind_np(&attributes, PTHREAD_RWLOCK_PREFER_WRITER_NONRECURSIVE_NP);
     sr_check(pthread_rwlock_init(&table->lock, &attributes) == 0);
     pthread_rwlockattr_destroy(&attributes);
@@ -50,6 +65,7 @@ void sr_subjects_free(struct sr_subjects *table)
         return;
     }
     sr_check(sr_list_is_empty(&table->ciphers) && sr_list_is_empty(&table->pins));
+    /* The undo records have references to hidden subjects, which this releases. */
     sr_subjects_destroy(table, table->point);
     for (size_t i = 0; i < BLOCKS_MAX; i++) {
         sr_secret_free(table->blocks[i], SR_HUGE_BYTES);
@@ -82,6 +98,7 @@ enum sr_subject_state sr_subjects_find_locked(const struct sr_subjects *table,
 {
     const struct sr_subject_row *row = sr_subjects_row_of(table, subject->id);
     bool has_key = row->subject.epoch != 0;
+    /* Only the mark of a later erasure shows that a key was destroyed on purpose. */
     if (subject->epoch == 0 || subject->epoch != sr_subjects_epoch_of(table, row)) {
         return subject->epoch < row->erased ? SR_SUBJECT_ERASED : SR_SUBJECT_MISSING;
     }
@@ -99,10 +116,13 @@ static const struct sr_subject_row *row_as_of(const struct sr_subjects *table, c
                                               uint32_t as_of)
 {
     uint32_t number = sr_subject_index_find(table, id);
+    /* The subject is SR_SUBJECT_ERASED, which only a row can show. */
+    sr_check(number != SR_NO_ROW);
     const struct sr_subject_row *row = sr_subjects_row(table, number);
     uint64_t version = table->part_versions[sr_subjects_part_of(number)];
     while (row->erased > as_of && version > table->oldest.version) {
         const struct sr_subject_undo *undo = sr_subjects_undo(table, version);
+        /* The records of all rows of a part form one chain. */
         row = memcmp(undo->row.subject.id, id, SR_SUBJECT_ID_BYTES) == 0 ? &undo->row : row;
         version = undo->part_version;
     }
@@ -229,6 +249,7 @@ static struct sr_subject_row *append(struct sr_subjects *table, const uint8_t *i
 {
     uint32_t number = table->point.rows;
     sr_check(number < SR_SUBJECTS_MAX);
+    /* This comes first, because it rehashes existing rows, and the new one has no ID yet. */
     sr_subject_index_reserve(table);
     if (table->blocks[number / BLOCK_ROWS] == NULL) {
         table->blocks[number / BLOCK_ROWS] = sr_secret_alloc(SR_HUGE_BYTES);
@@ -258,6 +279,7 @@ static struct sr_subject_row *edit_subject(struct sr_subjects *table, const uint
         append(table, id)->created = revision;
     }
     struct sr_subject_row *row = edit_row(table, number);
+    /* The span only grows here. A sweep relies on it to determine which backups need the row. */
     row->created = revision < row->created ? revision : row->created;
     row->unused = SR_SUBJECT_IN_USE;
     return row;
@@ -268,6 +290,8 @@ static void set_hidden(struct sr_subjects *table, struct sr_subject_row *row,
                        const struct sr_hidden_subject *hidden)
 {
     const struct sr_hidden_subject *either = hidden != NULL ? hidden : row->hidden;
+    /* A row has only the hash of its prefix, so a removal takes the prefix from the old element.
+     * The new set has its own reference, which row->hidden borrows. */
     if (either != NULL) {
         struct sr_hidden_set *before = table->hidden;
         table->hidden = sr_hidden_set_with(before, either->prefix, hidden);
@@ -293,6 +317,8 @@ bool sr_subjects_has_space(const struct sr_subjects *table, const uint8_t id[SR_
 void sr_subjects_use(struct sr_subjects *table, const struct sr_subject *subject, int64_t revision)
 {
     const struct sr_subject_row *found = sr_subjects_row_of(table, subject->id);
+    /* Most puts end here. Only this thread changes rows, so it needs no lock to read one. A new
+     * version for each put would make every flush write the page again. */
     if (sr_subject_row_is_ready(found) && found->created <= revision) {
         return;
     }
@@ -324,6 +350,8 @@ static void advance(struct sr_subjects *table, const uint8_t *random)
     struct sr_subject_row *head = &table->secrets->head;
     sr_subjects_save(table, SR_SUBJECT_HEAD, 0, head);
     head->subject.epoch = table->point.epoch;
+    /* @random is in the log. The previous key is an input too, so that this entry alone does not
+     * reveal the new one. */
     sr_subject_derive(head->key, SR_DERIVE_EPOCH, info, head->key);
 }
 
@@ -352,12 +380,15 @@ void sr_subjects_hide(struct sr_subjects *table, const uint8_t id[SR_SUBJECT_ID_
 bool sr_subjects_erase(struct sr_subjects *table, const uint8_t id[SR_SUBJECT_ID_BYTES],
                        const uint8_t random[SR_KEY_BYTES], int64_t revision)
 {
+    /* Apply rejects an erasure before the first epoch. */
+    sr_check(table->secrets != NULL);
     pthread_rwlock_wrlock(&table->lock);
     struct sr_subject_row *row = edit_subject(table, id, revision);
     bool had_key = row->subject.epoch != 0;
     /* Also without a key of its own, the log may have values of it, as in a failed transaction. */
     bool is_derivable = sr_subjects_epoch_of(table, row) == table->secrets->head.subject.epoch;
     advance(table, is_derivable ? random : NULL);
+    /* The undo record still has the key. sr_subjects_destroy wipes that after the next flush. */
     memset(row->key, 0, SR_KEY_BYTES);
     row->subject.epoch = 0;
     row->erased = table->point.epoch;
@@ -384,6 +415,7 @@ void sr_subjects_remove(struct sr_subjects *table, uint32_t row)
     sr_check(removed->hidden == NULL);
     table->live_count -= removed->subject.epoch != 0;
     sr_subject_index_remove(table, row);
+    /* The last row fills the gap. That changes its page too, so it gets its own undo record. */
     if (row != last) {
         sr_subject_index_remove(table, last);
         *removed = *edit_row(table, last);

@@ -44,6 +44,11 @@ bool sr_events_are_available(const struct sr_view *view, int64_t revision)
     return revision >= view->state.compact_revision || table_of(view, revision) != NULL;
 }
 
+bool sr_events_are_in_memory(const struct sr_view *view, int64_t revision)
+{
+    return revision > view->visible || table_of(view, revision) != NULL;
+}
+
 static bool is_in_interval(const void *interval, struct sr_bytes key)
 {
     return sr_interval_contains(interval, key);

@@ -65,5 +65,7 @@ void sr_events_close(struct sr_events *events);
  * in memtables, nor any at the compact revision. Check this for each new view, because the
  * iterator would skip removed events without an error. */
 bool sr_events_are_available(const struct sr_view *view, int64_t revision);
+/* Whether the memtables of @view have all events from @revision on. */
+bool sr_events_are_in_memory(const struct sr_view *view, int64_t revision);
 
 #endif

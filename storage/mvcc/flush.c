@@ -436,6 +436,7 @@ int sr_store_flush_part(struct sr_store *store, bool with_memtable, size_t event
      * that keep compaction from freeing space. */
     if (status == SR_NO_SPACE) {
         atomic_store(&store->has_space, false);
+        atomic_store(&store->has_space_for_reads, false);
         atomic_store(&store->is_database_full, true);
     }
     if (err != NULL) {

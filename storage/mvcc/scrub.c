@@ -21,7 +21,7 @@
 #include "base/clock.h"
 #include "storage/mvcc/audit/audit_index.h"
 #include "storage/mvcc/control/control_table.h"
-#include "storage/mvcc/index/entries.h"
+#include "storage/mvcc/index/block.h"
 #include "storage/mvcc/lmdb/event_reader.h"
 #include "storage/mvcc/lmdb/links.h"
 #include "storage/mvcc/lmdb/pages_live.h"
@@ -167,7 +167,8 @@ static int visit_entry(void *arg, struct sr_bytes key, struct sr_bytes value, st
     struct batch *batch = arg;
     SR_AUTO(sr_buf_wipe) struct sr_buf plain = {0};
     SR_TRY(visit_any(batch, key, value, err));
-    return sr_entries_decrypt(&batch->decryptor, batch->pages.txn, key, value, &plain, err);
+    return sr_block_decrypt(&batch->decryptor, batch->pages.txn, sr_lmdb_val(key),
+                            sr_lmdb_val(value), &plain, err);
 }
 
 static int visit_control_row(void *arg, struct sr_bytes key, struct sr_bytes value,

@@ -2,16 +2,19 @@
  *
  * Decides whether the store has space for puts, and for audited reads.
  *
- *   hard limit  = the least of: the quota, most of LMDB's map, and file + free disk - reserve
+ *   read limit  = the lesser of: most of LMDB's map, and file + free disk - reserve
+ *   hard limit  = about 3 % less, and at most the quota
  *   usable size = likewise, but leaving space for the Raft log and a copy (usable_size.h)
  *
- * Puts stop at the hard limit. The alerts and the audit budget follow the usable size.
- * Both are compared with the bytes in use, so free pages inside the file count as free space.
+ * Puts stop at the hard limit. An audited read needs space too, because it appends to the audit
+ * log. Those continue up to the read limit, so that a full database does not withhold its records
+ * (decision 0486). The alerts and the audit budget follow the usable size.
+ * All three are compared with the bytes in use, so free pages inside the file count as free space.
  *
  * LMDB reuses those pages, but never shrinks its file. If only the free disk counted, a node
  * that had once filled it would reject puts forever, even after a compaction. The reserve stops
  * puts before the disk is really full, because deletes and compactions must still be logged and
- * flushed. An audited read needs space because it appends to the audit log.
+ * flushed.
  *
  * The flush thread measures after each flush, and other threads read the atomic results. If the
  * disk cannot be measured, the previous results stay. The results do not include unflushed writes,
@@ -97,6 +100,8 @@ static void refresh_sizes(struct sr_store *store)
 
 /* The Raft log cannot use LMDB's free pages. So this fraction of the reserve must be free disk. */
 #define LOG_RESERVE_DIVISOR 4
+/* Audited reads continue down to this fraction. The log is truncated as they go. */
+#define READS_LOG_RESERVE_DIVISOR 8
 /* In a full map, no flush can commit, not even that of a compaction. Puts therefore stop while this
  * fraction is still free. */
 #define MAP_RESERVE_DIVISOR 8
@@ -177,14 +182,20 @@ static void refresh_capacity(struct sr_store *store)
     store->capacity_bytes = subtract_or_zero(bytes, store->options.disk_reserve_bytes);
 }
 
-/* Returns @bytes, or less if the quota or LMDB's map requires that. */
-static uint64_t cap_size(const struct sr_store *store, uint64_t bytes)
+/* Returns how much of LMDB's map puts may fill. */
+static uint64_t map_limit(const struct sr_store *store)
 {
     MDB_envinfo info;
 
     /* This call fails only for a NULL argument. */
     sr_check(mdb_env_info(store->lmdb.env, &info) == MDB_SUCCESS);
-    uint64_t mapped = info.me_mapsize - info.me_mapsize / MAP_RESERVE_DIVISOR;
+    return info.me_mapsize - info.me_mapsize / MAP_RESERVE_DIVISOR;
+}
+
+/* Returns @bytes, or less if the quota or LMDB's map requires that. */
+static uint64_t cap_size(const struct sr_store *store, uint64_t bytes)
+{
+    uint64_t mapped = map_limit(store);
     uint64_t limit = bytes < mapped ? bytes : mapped;
     uint64_t quota = atomic_load(&store->quota_bytes);
     return quota > 0 && quota < limit ? quota : limit;
@@ -198,11 +209,25 @@ static void refresh_audit_budget(struct sr_store *store, uint64_t hard_limit)
         /* Moving entries does not shrink the file, so an oversized file must not lower the budget.
          */
         budget = cap_size(store, sr_usable_bytes(store->capacity_bytes, 0)) / AUDIT_BUDGET_DIVISOR;
-        /* Calls beyond a share are rejected, which the usable size must never cause. */
-        share = hard_limit / AUDIT_BUDGET_DIVISOR;
+        /* Calls beyond a share are rejected, which the usable size must never cause. Nor must
+         * a quota that was lowered below the size of the database. */
+        uint64_t in_use = read_bytes(&store->metrics.in_use_bytes);
+        share = (in_use > hard_limit ? in_use : hard_limit) / AUDIT_BUDGET_DIVISOR;
     }
     sr_gauge_set(&store->metrics.audit_budget_bytes, (int64_t)budget);
     atomic_store(&store->audit_share_bytes, (int64_t)share);
+}
+
+/* The quota does not count here. It is no physical limit, and so no reason to withhold a record. */
+static void refresh_space_for_reads(struct sr_store *store, uint64_t available_bytes)
+{
+    uint64_t mapped = map_limit(store) + map_limit(store) / SR_READS_SPACE_DIVISOR;
+    uint64_t limit = available_bytes < mapped ? available_bytes : mapped;
+    bool log_has_space = read_bytes(&store->metrics.disk_free_bytes) >=
+                         store->options.disk_reserve_bytes / READS_LOG_RESERVE_DIVISOR;
+    sr_gauge_set(&store->metrics.read_limit_bytes, (int64_t)limit);
+    atomic_store(&store->has_space_for_reads,
+                 read_bytes(&store->metrics.in_use_bytes) <= limit && log_has_space);
 }
 
 void sr_store_refresh(struct sr_store *store)
@@ -218,8 +243,9 @@ void sr_store_refresh(struct sr_store *store)
     }
     refresh_capacity(store);
     uint64_t usable = sr_usable_bytes(store->capacity_bytes, read_bytes(&metrics->database_bytes));
-    uint64_t hard_limit = cap_size(
-        store, subtract_or_zero(file_and_free_bytes(store), store->options.disk_reserve_bytes));
+    uint64_t available =
+        subtract_or_zero(file_and_free_bytes(store), store->options.disk_reserve_bytes);
+    uint64_t hard_limit = cap_size(store, available - available / SR_READS_SPACE_DIVISOR);
     bool is_full = read_bytes(&metrics->in_use_bytes) > hard_limit;
     bool log_has_space = read_bytes(&metrics->disk_free_bytes) >=
                          store->options.disk_reserve_bytes / LOG_RESERVE_DIVISOR;
@@ -227,6 +253,7 @@ void sr_store_refresh(struct sr_store *store)
     sr_gauge_set(&metrics->hard_limit_bytes, (int64_t)hard_limit);
     sr_gauge_set(&metrics->usable_bytes, (int64_t)cap_size(store, usable));
     refresh_audit_budget(store, hard_limit);
+    refresh_space_for_reads(store, available);
     /* These differ if only the Raft log lacks space. A full database can cancel the snapshots
      * that delay its compaction (pin.c), which would not help the Raft log. */
     atomic_store(&store->is_database_full, is_full);

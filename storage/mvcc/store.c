@@ -177,6 +177,11 @@ bool sr_store_has_space(const struct sr_store *store)
     return atomic_load(&store->has_space);
 }
 
+bool sr_store_has_space_for_reads(const struct sr_store *store)
+{
+    return atomic_load(&store->has_space_for_reads);
+}
+
 /* Writes to a deleted or replaced file still succeed, but would be lost at the next start. */
 int sr_store_verify_file(const struct sr_store *store, struct sr_err *err)
 {

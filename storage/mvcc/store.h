@@ -160,6 +160,12 @@ uint64_t sr_store_compaction_batches(const struct sr_store *store);
 /* Whether there is space for puts, on the disk or in free pages of the file, and within the quota.
  * The flush thread keeps this up to date. */
 bool sr_store_has_space(const struct sr_store *store);
+/* The fraction of the available space that puts leave to audited reads. An entry takes about 300
+ * bytes, so a disk of 100 GB has space for ten million. */
+#define SR_READS_SPACE_DIVISOR 32
+/* Like sr_store_has_space, but for the audit entries of reads, which have more space than puts, and
+ * no quota. */
+bool sr_store_has_space_for_reads(const struct sr_store *store);
 /* The oldest data key that the store needs: the one that was active when it was created. It
  * encrypts all key names, which must have one key to be comparable. */
 uint32_t sr_store_oldest_key(const struct sr_store *store);
@@ -264,6 +270,7 @@ struct sr_store_metrics {
     struct sr_gauge copy_bytes;                       /* of temporary copies of the state */
     struct sr_gauge usable_bytes;                     /* with more in use, a copy may not fit */
     struct sr_gauge hard_limit_bytes;                 /* with more in use, puts are rejected */
+    struct sr_gauge read_limit_bytes;                 /* likewise for audited reads */
     struct sr_gauge audit_budget_bytes;
     struct sr_gauge keys; /* versions outside the memtables; after a crash during an index write,
                              some count twice until rewritten */

@@ -161,6 +161,7 @@ struct sr_store {
     _Atomic uint64_t record_epochs[SR_SYSTEM_RECORDS];
     atomic_uint alarms; /* SR_ALARM_*, of the published membership */
     atomic_bool has_space;
+    atomic_bool has_space_for_reads;
     /* Unlike has_space, this ignores a lack of space for the Raft log alone. It expires the pins
      * that delay compaction, which would not help the Raft log. */
     atomic_bool is_database_full;
@@ -282,6 +283,8 @@ struct sr_view {
     /* The last page of idx whose structure was checked, as its address divided by the page size.
      * Pages do not change within txn, so consecutive rows of one page need only one check. */
     uintptr_t checked_page;
+    /* Whether the table `entries` has tombstones in txn, once index/entries.c has searched. */
+    enum { SR_TOMBSTONES_UNKNOWN, SR_TOMBSTONES_NONE, SR_TOMBSTONES_SOME } tombstones;
     /* The kernel's read-ahead is off for the database, so scans request their next pages
      * themselves. */
     struct sr_read_ahead idx_ahead;

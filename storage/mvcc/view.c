@@ -101,6 +101,7 @@ static int renew(struct sr_view *view, struct sr_err *err)
     /* Lookups skip the integrity check of the index page that they checked last. LMDB may have
      * reused that page since the previous transaction. */
     view->checked_page = 0;
+    view->tombstones = SR_TOMBSTONES_UNKNOWN;
     int status = mdb_txn_renew(view->txn);
 
     if (status != 0) {

@@ -26,6 +26,7 @@ struct sr_config_field {
 /* Zero-initialize it. */
 struct sr_config_source {
     const char *file; /* borrowed; NULL: the fields are not from a file */
+    bool is_literal;  /* stars and braces in the file mean what they did in 0.9.0 (patterns.h) */
     struct sr_config_field *fields;
     size_t field_count;
 };

@@ -117,7 +117,8 @@ int sr_policy_load_patterns(const struct sr_config_source *source, struct sr_pol
                             struct sr_err *err)
 {
     const struct survey survey = survey_of(policy);
-    if (source->file != NULL && survey.pattern_path[0] != 0 && policy->notation == NULL) {
+    if (source->file != NULL && !source->is_literal && survey.pattern_path[0] != 0 &&
+        policy->notation == NULL) {
         policy->notation = sr_strdup(SR_NOTATION_PATTERNS);
     }
     return policy->notation != NULL && survey.violated_rule != NULL

@@ -235,6 +235,8 @@ static int fill_versions(struct sr_incremental_reader *reader, struct sr_view *v
     }
     bool is_full = false;
     for (unsigned i = 0; i < SR_STREAM_BATCH_EVENTS && !is_full; i++) {
+        sr_log_ahead(&reader->stream.log_ahead, &view->decryptor, view->txn, after->revision,
+                     after->sub);
         int status = sr_event_read(&events, after->revision, after->sub, &event, err);
         reader->exhausted =
             status == SR_NOT_FOUND || (status == SR_OK && event.version.mod_revision > last);

@@ -201,6 +201,7 @@ void sr_snapshot_reader_info(const struct sr_snapshot_reader *reader, struct sr_
 int sr_snapshot_reader_seek(struct sr_snapshot_reader *reader,
                             const struct sr_snapshot_position *position, struct sr_err *err)
 {
+    reader->stream.log_ahead = (struct sr_log_ahead){0};
     if (position->chunk == 0) {
         reader->stream.position = (struct sr_snapshot_position){.request = reader->request_first};
         return SR_OK;
@@ -288,6 +289,8 @@ static int fill_versions(struct sr_snapshot_reader *reader, struct sr_view *view
 
     bool is_full = false;
     for (unsigned i = 0; i < SR_STREAM_BATCH_EVENTS && !is_full; i++) {
+        sr_log_ahead(&reader->stream.log_ahead, &view->decryptor, view->txn, after->revision,
+                     after->sub);
         int status = sr_event_read(&events, after->revision, after->sub, &event, err);
         if (status == SR_NOT_FOUND ||
             (status == SR_OK && event.version.mod_revision > reader->state.revision)) {

@@ -14,6 +14,7 @@
 #ifndef SR_STORAGE_SNAPSHOT_STREAM_READER_H
 #define SR_STORAGE_SNAPSHOT_STREAM_READER_H
 
+#include "storage/mvcc/lmdb/log_ahead.h"
 #include "storage/mvcc/store_internal.h"
 #include "storage/snapshot/snapshot.h"
 
@@ -41,6 +42,7 @@ struct sr_stream_reader {
     bool is_pinned;
     struct sr_snapshot_position position; /* where the next chunk starts */
     struct sr_buf chunk;                  /* in plaintext; its first byte is its type */
+    struct sr_log_ahead log_ahead;
 };
 
 /* Initializes @stream and pins @store. Call it before reading the state that the stream will

@@ -7,11 +7,8 @@
 #include <string.h>
 
 #include "base/check.h"
-#include "base/file.h"
 #include "base/thread.h"
-#include "proto/file_names.h"
 #include "storage/mvcc/lmdb/index_check.h"
-#include "storage/mvcc/lmdb/pages.h"
 #include "storage/snapshot/writer_impl.h"
 
 #define CHECK_FIRST_BYTES_MAX ((uint64_t)64 * 1024 * 1024)
@@ -45,19 +42,16 @@ static int check_count(const struct sr_snapshot_writer *writer, uint64_t version
 /* Runs the checks that opening the store has skipped. */
 static int check_fully(struct sr_store *store, struct sr_err *err)
 {
-    bool is_empty = false;
     MDB_txn *txn = NULL;
 
-    const char *path = SR_PATH(store->dir, SR_FILE_DATABASE);
-    SR_TRY(sr_pages_check(path, &is_empty, err));
-    store->lmdb.fully_checked = true; /* views do not read it */
     sr_lmdb_enter(&store->lmdb);
     int code = mdb_txn_begin(store->lmdb.env, NULL, MDB_RDONLY, &txn);
     if (code != 0) {
         return sr_lmdb_failed(code, "check the index", err);
     }
-    int status = sr_verify_tables(&store->lmdb, txn, store->dir, store->index_buffer.indexed, err);
+    int status = sr_verify_file(&store->lmdb, txn, store->dir, store->index_buffer.indexed, err);
     mdb_txn_abort(txn);
+    store->lmdb.fully_checked = status == SR_OK; /* views do not read it */
     return status;
 }
 

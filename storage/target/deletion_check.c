@@ -2,6 +2,9 @@
  *
  * Stores a test object, removes it, and lists its copies. The copies are also listed before the
  * removal, because an empty listing proves nothing if the server never lists any.
+ *
+ * The result is the first that applies: a copy remains that should have been removed, the listings
+ * cannot be trusted, or a soft-deleted copy remains. Otherwise the deletion is permanent.
  */
 #include "storage/target/deletion_check.h"
 
@@ -79,6 +82,7 @@ int sr_target_check_deletion(struct sr_target *target, const char *prefix,
     }
     (void)snprintf(name, sizeof(name), "%sprobe-%016" PRIx64, prefix, random);
     SR_TRY(sr_target_put_bytes(target, name, content, strlen(content), &options, err));
+    /* All three run in any case, so that a failed listing does not leave the test object behind. */
     int listed = sr_target_list_versions(target, name, count_copy, &before, &ret->cause);
     int removed = sr_target_remove(target, name, &ret->cause);
     int relisted = sr_target_list_versions(target, name, count_copy, &after, &ret->cause);

@@ -11,6 +11,9 @@
  *
  * Arguments are copied, because the caller may have returned before the worker reads them. A chunk
  * stays valid until the caller replies or abandons the job.
+ *
+ * The job belongs to the worker while it is RUNNING or CHUNK_READY, and to the caller otherwise.
+ * Callbacks always run on the caller's thread, so none can run after its call has returned.
  */
 #include "storage/target/detached.h"
 
@@ -197,6 +200,7 @@ static void *run_worker(void *arg)
 {
     struct worker *worker = arg;
     pthread_mutex_lock(&worker->mutex);
+    /* A job that was submitted before the close is still performed. */
     while (worker->state == RUNNING || !worker->closed) {
         if (worker->state != RUNNING) {
             pthread_cond_wait(&worker->changed, &worker->mutex);
@@ -256,6 +260,8 @@ static void wait_for_progress(struct detached *detached, struct timer *timer)
     if (timer->poll_ns == 0) {
         timer->poll_ns = sr_clock_monotonic_ns() + POLL_MS * UINT64_C(1000000);
     }
+    /* Only intervals that this thread has waited out count. A pause of the entire process thus
+     * costs one interval, and is not taken for a hung mount. */
     if (!sr_clock_wait(&worker->changed, &worker->mutex, timer->poll_ns)) {
         timer->poll_ns = 0;
         timer->left_ms -= timer->left_ms < POLL_MS ? timer->left_ms : POLL_MS;
@@ -301,6 +307,7 @@ static int await(struct detached *detached, chunk_cb on_chunk, void *arg, struct
     while (worker->state != DONE) {
         if (worker->state == CHUNK_READY) {
             deliver_chunk(worker, on_chunk, arg);
+            /* The worker has waited for the callback, so that time is no stall. */
             timer.left_ms = detached->timeout_ms;
             timer.poll_ns = 0;
         } else if (timer.left_ms == 0) {
@@ -329,6 +336,7 @@ static int submit_job(struct detached *detached, struct job *job, chunk_cb on_ch
             return sr_err_set(err, SR_LIMIT, "failed to start the worker thread");
         }
     }
+    /* An abandoned call still hangs. Starting another thread for each call could exhaust them. */
     if (worker->state != IDLE) {
         return sr_err_set(err, SR_TIMEOUT, "the file system is still not responding");
     }
@@ -336,6 +344,7 @@ static int submit_job(struct detached *detached, struct job *job, chunk_cb on_ch
     worker->state = RUNNING;
     pthread_cond_broadcast(&worker->changed);
     int status = await(detached, on_chunk, arg, err);
+    /* The worker may still be writing the results of an abandoned job. */
     *job = worker->abandoned ? *job : worker->job;
     return status;
 }

@@ -179,6 +179,8 @@ static int step(struct sr_target *target, int parent, const char *component, boo
     if (make && !is_new && errno != EEXIST) {
         return sr_file_fail(err, "create its directory");
     }
+    /* This also applies to a directory that exists. The writer that has created it may have failed
+     * before its own sync, and a power cut could then lose the directory with the new object. */
     if (make) {
         SR_TRY(sync_dir(parent, err));
     }
@@ -314,6 +316,8 @@ static int move_to(const struct file_put *put, const struct sr_file_location *lo
 static int publish_file(struct file_put *put, struct sr_err *err)
 {
     struct sr_file_location location;
+    /* The content must be durable before the name is, or a power cut could leave a partial
+     * object. */
     if (fsync(put->fd) != 0) {
         return sr_file_fail(err, "sync");
     }
@@ -350,6 +354,7 @@ static int file_put_finish(struct sr_target_put *base, struct sr_target_object *
     if (fstat(put->fd, &info) != 0) {
         return sr_file_fail(err, "stat the file");
     }
+    /* A network file system can lose writes that it has accepted. */
     if ((uint64_t)info.st_size != base->size) {
         return sr_err_set(err, SR_CORRUPT, "size mismatch: %lld of %llu bytes stored",
                           (long long)info.st_size, (unsigned long long)base->size);
@@ -413,6 +418,7 @@ static int file_get(struct sr_target *target, const char *name, uint64_t offset,
     struct sr_file_location location;
     struct stat info;
     SR_TRY(open_parent(target, name, false, &location, err));
+    /* Without O_NONBLOCK, a FIFO under this name would block the call forever. */
     SR_AUTO(sr_fd_close)
     int fd = openat(location.dir_fd, location.name, O_RDONLY | O_NOFOLLOW | O_CLOEXEC | O_NONBLOCK);
     close(location.dir_fd);
@@ -489,6 +495,8 @@ static int walk_one(const char *root, const char *parent, const char *prefix,
     const char *path = SR_PATH(root, parent);
     SR_AUTO(sr_dir_close) struct sr_dir dir = {0};
     if (!sr_dir_read(&dir, AT_FDCWD, path)) {
+        /* A subdirectory may have been removed since it was listed. But if the mount is gone, an
+         * incomplete listing must not pass for a complete one. */
         return errno == ENOENT && parent[0] != 0 ? is_directory(root, err)
                                                  : sr_file_fail(err, "read the directory");
     }
@@ -505,6 +513,7 @@ static int walk(const char *dir, const char *prefix, struct sr_file_names *names
 {
     SR_AUTO(names_close) struct sr_file_names dirs = {0};
     SR_TRY(walk_one(dir, "", prefix, names, &dirs, err));
+    /* The list grows while it is walked. */
     for (size_t i = 0; i < dirs.count; i++) {
         SR_TRY(walk_one(dir, dirs.names[i], prefix, names, &dirs, err));
     }
@@ -590,6 +599,7 @@ static int file_clean(struct sr_target *target, const char *prefix, uint64_t bef
     if (!sr_dir_read(&dir, AT_FDCWD, sr_file_target_of(target)->dir)) {
         return sr_file_fail(err, "the directory");
     }
+    /* A file that cannot be removed does not keep the others, which may have subject keys. */
     int status = SR_OK;
     for (const char *name; (name = sr_dir_next(&dir)) != NULL;) {
         if (strncmp(name, incoming, strlen(incoming)) == 0 &&

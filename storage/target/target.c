@@ -2,6 +2,15 @@
  *
  * Implements the interface common to all targets: validates arguments, dispatches to the kind of
  * target, and prefixes errors with the target and operation.
+ *
+ * Each kind implements only the operations (target_impl.h), and relies on what this file ensures:
+ *
+ *   - A name is valid. It cannot leave the target's prefix, or name an unfinished file.
+ *   - A target has at most one open put, and after a failed write, that put is only aborted.
+ *   - A put, a removal, and a cleanup first pass the guard, which stops a superseded cluster.
+ *
+ * Callers act on the status. They take SR_NOT_FOUND to mean that an object is gone, so the kinds
+ * take care to report a missing bucket or mount differently when they read or remove one.
  */
 #include "storage/target/target.h"
 
@@ -29,6 +38,8 @@ bool sr_target_name_is_valid(const char *name)
     if (size == 0 || size == SR_TARGET_NAME_MAX) {
         return false;
     }
+    /* No component may be empty or start with a dot. That excludes "..", and leaves such names to
+     * the unfinished files of a directory. */
     char before = '/';
     for (size_t i = 0; i < size; i++) {
         if (name[i] == '/' ? before == '/'
@@ -221,6 +232,8 @@ static int begin_put(struct sr_target *target, const char *name,
                           "object lock was requested, but no lock mode is configured");
     }
     SR_TRY(check_guard(target, err));
+    /* This saves the upload, and is the only such check for S3. It is not atomic: another writer
+     * can create the name before the put finishes. */
     if (!options->replace) {
         struct sr_target_object existing;
         int found = target->operations->head(target, name, &existing, err);
@@ -270,6 +283,7 @@ int sr_target_put_finish(struct sr_target_put *put, struct sr_target_object *ret
     char name[SR_TARGET_NAME_MAX];
     struct sr_target_object object;
     sr_check(!put->failed && target->putting);
+    /* put_finish frees the put, also if it fails. */
     memcpy(name, put->name, sizeof(name));
     target->putting = false;
     bool may_withdraw = put->options.withdraw;
@@ -341,6 +355,7 @@ int sr_target_get_bytes(struct sr_target *target, const char *name, size_t size_
         sr_buf_close(&download.bytes);
         return status;
     }
+    /* This terminates a text, and gives an empty object a buffer too. */
     sr_buf_append_u8(&download.bytes, 0);
     *ret_data = download.bytes.data;
     *ret_size = download.bytes.size - 1;
@@ -388,6 +403,7 @@ int sr_target_remove_unchecked(struct sr_target *target, const char *name, struc
 
 const char *sr_target_copy_text(enum sr_target_copy copy)
 {
+    sr_check(copy <= SR_TARGET_COPY_SOFT_DELETED);
     static const char *const texts[] = {
         [SR_TARGET_COPY_CURRENT] = "the current version",
         [SR_TARGET_COPY_VERSION] = "a noncurrent version",
@@ -401,6 +417,7 @@ const char *sr_target_copy_text(enum sr_target_copy copy)
 int sr_target_list_versions(struct sr_target *target, const char *prefix, sr_target_each_cb each,
                             void *arg, struct sr_err *err)
 {
+    /* Such a kind keeps no copy but the current one. */
     if (target->operations->list_versions == NULL) {
         return sr_target_list(target, prefix, each, arg, err);
     }
@@ -428,6 +445,8 @@ int sr_target_clean(struct sr_target *target, const char *prefix, uint64_t age_m
     uint64_t before_ms = now_ms > age_ms ? now_ms - age_ms : 0;
     SR_TRY_PREFIX(check_guard(target, err), err, "%s: clean", target->title);
     if (target->operations->clean != NULL) {
+        /* The age 0 means all uploads, even those that the server has dated after this node's
+         * time. */
         SR_TRY_PREFIX(target->operations->clean(target, prefix,
                                                 age_ms == 0 ? UINT64_MAX : before_ms, &count, err),
                       err, "%s: clean", target->title);
@@ -457,6 +476,7 @@ static int probe_by_writing(struct sr_target *target, struct sr_err *err)
     int status = sr_target_get_bytes(target, name, 4096, &data, &size, err);
     bool matches = status == SR_OK && size == sizeof(content) && memcmp(data, content, size) == 0;
     sr_free(data);
+    /* The object is removed even if the read has failed, and that must not replace the error. */
     struct sr_err cause = {0};
     int removed = sr_target_remove(target, name, &cause);
     SR_TRY(status);

@@ -3,6 +3,13 @@
  * Builds the access to noncurrent versions on two things that each kind of bucket provides: a
  * listing in which the versions of a name are adjacent, and requests that refer to the selected
  * version.
+ *
+ * Object lock protects a version, but anyone with the credentials can store another one over it, or
+ * hide it behind a delete marker. So the current version of a name proves nothing. A read tries the
+ * versions in turn until its caller has verified one, and a renewal locks them all.
+ *
+ * target->selected is set only during one attempt. Requests for that name then refer to the
+ * selected version, and requests for any other name are unaffected.
  */
 #include "storage/target/versions.h"
 
@@ -59,6 +66,7 @@ static int merge_version(void *arg, const struct sr_target_object *object, const
         merger->object = *object;
         return SR_OK;
     }
+    /* The oldest version describes the name, because a later one may be a decoy. */
     if (merger->is_newest_first) {
         merger->object = *object;
     }
@@ -129,6 +137,7 @@ static size_t version_count(const struct versions *versions)
 /* Returns the ID of the version that has @age_rank older ones. */
 static const char *version_id(const struct versions *versions, size_t age_rank)
 {
+    sr_check(age_rank < version_count(versions));
     size_t at = versions->is_newest_first ? versions->listed - 1 - age_rank : age_rank;
     return ((char *const *)(void *)versions->ids.data)[at % READ_VERSIONS_MAX];
 }
@@ -150,6 +159,7 @@ static int collect_version(void *arg, const struct sr_target_object *object, con
         strcmp(object->name, versions->name) != 0) {
         return SR_OK;
     }
+    /* Only the oldest are kept. If those are listed last, each further one replaces the newest. */
     if (versions->listed < READ_VERSIONS_MAX) {
         char *copy = sr_strdup(id);
         sr_buf_append(&versions->ids, (const void *)&copy, sizeof(copy));

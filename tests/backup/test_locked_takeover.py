@@ -88,6 +88,18 @@ def test_announcements_are_locked_and_a_hidden_one_is_a_loss(fleet, bucket):
     assert done.returncode == 0 and "generation 200" in done.stdout, done.stdout + done.stderr
 
 
+def test_an_announcement_is_locked_whatever_endpoint_the_restore_uses(fleet, bucket, locked):
+    [node] = fleet.cluster.nodes
+    fleet.destroy()
+    for key in "object_lock_mode", "object_lock_days":
+        del node.backup["targets"][0][key]
+    node.write_config()
+    with Faults(locked.ceph, lambda request: None) as proxy:
+        done = restore(fleet, "--endpoint", proxy.endpoint)
+    assert done.returncode == 0, done.stdout + done.stderr
+    assert bucket.is_locked(max(bucket.keys("generations/")))
+
+
 def test_a_restore_reads_hidden_backups(fleet, bucket):
     cluster = fleet.cluster
     run(cluster, "user add leaver --no-password")

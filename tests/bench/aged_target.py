@@ -225,7 +225,7 @@ class Site:
         return losses(first)
 
     def fail_over(self, lag, latency_s):
-        """Prints the time from the start of `cluster promote` to the first acknowledged write."""
+        """Prints the time from the start of `takeover promote` to the first acknowledged write."""
         replace_tree(self.dir / f"standby-{lag}", self.standby.data_dir)
         self.target.dir = replace_tree(self.target.dir, self.dir / "target-copy")
         with self.running(self.standby):

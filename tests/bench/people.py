@@ -9,11 +9,11 @@ import contextlib
 import json
 import os
 import pathlib
-import re
 import resource
 import shutil
 import time
 
+import cgroups
 from clusters import NEW, RESTORED, read_into_cache, require, run
 from index_builds import FIELD, build_rate, drop_index, status
 from postgres import Postgres
@@ -110,23 +110,6 @@ def measure_cost(cluster, result):
     result["note"] = f"{written / 1e9:.3g} GB written" if written else ""
 
 
-@contextlib.contextmanager
-def memory_limit(mib, name="node"):
-    """Yields the words that run a command in a cgroup with @mib, which includes its page cache. Needs root."""
-    own = re.search(r"(?m)^\d+:memory:(.*)", pathlib.Path("/proc/self/cgroup").read_text())
-    if own is None:  # version 2 of cgroups, whose tree belongs to systemd
-        yield ["systemd-run", "--quiet", "--scope", f"--property=MemoryMax={mib}M", "--property=MemorySwapMax=0"]
-        return
-    group = pathlib.Path(f"/sys/fs/cgroup/memory{own[1]}/strongroom-bench-{os.getpid()}-{name}")
-    group.mkdir()
-    try:
-        (group / "memory.limit_in_bytes").write_text(f"{mib}M")
-        (group / "memory.swappiness").write_text("0")
-        yield ["sh", "-c", 'echo $$ > "$0" && exec "$@"', group / "cgroup.procs"]
-    finally:
-        group.rmdir()
-
-
 # ---- The rows ----
 
 
@@ -140,11 +123,13 @@ def ensure_backup(cluster, options):
 def backup(cluster, options):
     ensure_backup(cluster, options)  # the first one can coincide with an incremental backup of all records
     prepare(cluster, options)
-    started = time.monotonic()
+    started = time.time()
     cluster.back_up()
-    seconds = time.monotonic() - started
+    seconds = time.time() - started
     files = files_in(cluster.dir / "backups")
     if not isinstance(cluster, Postgres):  # its target also has earlier backups
+        # The command polls every 200 ms, which would be a third of a small backup. The manifest is written last.
+        seconds = max(os.path.getmtime(path) for path in files if "full" in path.parts) - started
         files = [max((path for path in files if path.suffix == ".sra" and "full" in path.parts), key=os.path.getmtime)]
     return {"value": seconds, "note": f"{sum(path.stat().st_size for path in files) / 1e9:.3g} GB"}
 
@@ -180,8 +165,8 @@ def restore_on_small_node(cluster, options):
     for path in files_in(cluster.dir / "backups"):  # pages that another cgroup has cached would not count
         with open(path, "rb") as file:
             os.posix_fadvise(file.fileno(), 0, 0, os.POSIX_FADV_DONTNEED)
-    with memory_limit(SMALL_NODE_MIB) as wrapper:
-        return time_restore(cluster, shape, wrapper)
+    with cgroups.limited(SMALL_NODE_MIB) as group:
+        return time_restore(cluster, shape, group.words)
 
 
 def restore_test(cluster, options):

@@ -64,6 +64,8 @@ FIND = (
     "entry AS (INSERT INTO audit (end_user, purpose, subject, operation, id) "
     "SELECT :end_user, 'direct-care', subject, 'find', id FROM found) SELECT * FROM found \\gset found_\n"
 )
+# A subject has few rows, so sorting those is cheaper than maintaining another index.
+WITHIN = AUDIT % "'find', NULL, NULL" + f"SELECT * FROM records WHERE subject = {SUBJECT} ORDER BY uid DESC LIMIT 10"
 # The scripts of each operation, and their weights.
 SCRIPTS = {
     "get": {GET: 1},
@@ -72,6 +74,7 @@ SCRIPTS = {
     "mix": {GET: 9, PUT: 1},
     "update": {f"{GET}{PUT} AND version = :version": 1},
     "find": {FIND: 1},
+    "within": {WITHIN: 1},
     "change": {PUT.replace(":new", WITH_ID % (":request", ":new")): 1},
 }
 

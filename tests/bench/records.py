@@ -9,7 +9,7 @@ from postgres import Postgres
 from shares import add_user
 
 SUBJECTS, PER_SUBJECT, END_USERS, VALUE_BYTES = 1000, 50, 1000, 1500
-WRITES_PER_CALL = {"get": 0, "find": 0, "list": 0, "mix": 0.1, "put": 1, "change": 1, "update": 1}
+WRITES_PER_CALL = {"get": 0, "find": 0, "within": 0, "list": 0, "mix": 0.1, "put": 1, "change": 1, "update": 1}
 
 
 def call_etcd_api(cluster, options, op, clients, shape, user="care", **load):
@@ -39,7 +39,7 @@ def call_etcd_api(cluster, options, op, clients, shape, user="care", **load):
     }
 
 
-def call_postgres(cluster, options, op, clients, shape):
+def call_postgres(cluster, options, op, clients, shape, **_):
     if not cluster.filled:
         cluster.filled["records"] = cluster.fill(shape)
         time.sleep(options.settle)
@@ -77,6 +77,8 @@ def indexed(cluster, options, op, clients):
         records(cluster, options, "get", 1)
         cluster.create_index()
         time.sleep(options.settle)
+    if op == "within":
+        return records(cluster, options, op, clients, per_call=10)
     result = records(cluster, options, op, clients)
     if isinstance(cluster, Postgres):
         return result

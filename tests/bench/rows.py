@@ -496,6 +496,7 @@ ROWS = {
         f"index-{op}{suffix}": row("indexes", f"{title}, {who}", "/s", indexed, op=op, clients=clients)
         for op, title in (
             ("find", "audited unique lookup"),
+            ("within", "audited lookup of 10 of a subject's 50 records"),
             ("put", "indexed put"),
             ("change", "put that changes the indexed value"),
         )

@@ -96,3 +96,7 @@ target_link_options(fuzz_json_record PRIVATE -fsanitize=fuzzer)
 add_executable(fuzz_token fuzz_token.c)
 target_link_libraries(fuzz_token PRIVATE sr_oidc)
 target_link_options(fuzz_token PRIVATE -fsanitize=fuzzer)
+
+add_executable(fuzz_proxy_header fuzz_proxy_header.c)
+target_link_libraries(fuzz_proxy_header PRIVATE sr_net)
+target_link_options(fuzz_proxy_header PRIVATE -fsanitize=fuzzer)

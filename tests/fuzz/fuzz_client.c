@@ -6,8 +6,7 @@
  */
 #include <string.h>
 
-#include "client/lib/endpoint.h"
-#include "client/lib/loop.h"
+#include "client/lib/rpc/endpoint.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 

@@ -159,7 +159,7 @@ void sr_blocking_close(struct sr_blocking *blocking)
     blocking->at = 0;
 }
 
-bool sr_blocking_has_dns_name(const struct sr_blocking *blocking, const char *name)
+bool sr_blocking_peer_is_member(const struct sr_blocking *blocking, const char *name)
 {
     (void)blocking;
     return name[0] != 0;

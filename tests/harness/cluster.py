@@ -205,6 +205,7 @@ class Node:
         self.subjects = None  # erasure.subjects
         self.grace_period_ms = 0  # erasure.grace_period; None: the default
         self.address_overrides = None  # peer.address_overrides
+        self.certificate_names = None  # peer.certificate_names
         self.administrators = None  # cluster.administrators
         self.takeover_keys = None  # cluster.takeover_keys
         self.max_feature_level = None  # cluster.max_feature_level
@@ -244,6 +245,11 @@ class Node:
                 "listen": f"{self.address}:{self.peer_port}",
                 "tls": tls,
                 **({"address_overrides": self.address_overrides} if self.address_overrides else {}),
+                **(
+                    {"certificate_names": list(map(json.dumps, self.certificate_names))}
+                    if self.certificate_names
+                    else {}
+                ),
             },
             "raft": {
                 "election_timeout": f"{self.cluster.election_timeout_ms}ms",

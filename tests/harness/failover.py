@@ -23,7 +23,7 @@ def second_certificate(cluster, name="approver"):
 
 
 def promote(cluster, *options, nodes=None, client="failover", loss=None):
-    """Runs `strongroom cluster promote` at the standbys, or at nodes, and returns its result. Adds a second certificate
+    """Runs `strongroom takeover promote` at the standbys, or at nodes, and returns its result. Adds a second certificate
     if an option needs one. With loss, the command must first list a loss with that text, which is then accepted."""
     if {"--force", "--i-know-they-are-gone"} & set(options) and "--second-cert" not in options:
         options += second_certificate(cluster)

@@ -57,7 +57,7 @@ static void print_created(const struct restore *restore, const struct sr_restore
                   restore->config_path, restore->to != NULL ? " and data_dir: " : "",
                   restore->to != NULL ? restore->destination.path : "");
     if (restore->rehearsal_ms != 0) {
-        output_result(NULL, "this is a rehearsal: `strongroom cluster rehearsal-report` then "
+        output_result(NULL, "this is a rehearsal: `strongroom takeover rehearsal-report` then "
                             "prints its RTO and RPO\n");
     }
 }

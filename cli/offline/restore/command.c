@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Implements `strongroom backup restore`, which creates the first member of a new cluster from
+ * Implements `strongroom takeover restore`, which creates the first member of a new cluster from
  * backups. It needs nothing from the old cluster but a recovery key. See
  * docs/operations/disaster.md.
  *
@@ -175,7 +175,7 @@ static int run_restore(struct command_context *ctx)
 
 const struct command restore_commands[] = {
     COMMAND(
-        "backup restore", "", run_restore, "create a new cluster from backups",
+        "takeover restore", "", run_restore, "create a new cluster from backups",
         "Creates the first member of a new cluster from the backups of an old one. The other nodes "
         "of its cluster.members join it when they start with empty data directories. The new "
         "cluster takes over: the old nodes stop for good when they learn of it. If the "
@@ -183,7 +183,7 @@ const struct command restore_commands[] = {
         "If backups or subject keys are corrupt, it restores what it can, but first lists each "
         "loss "
         "and requires your consent.\n"
-        "    strongroom backup restore --from URL --recovery-key FILE --config FILE",
+        "    strongroom takeover restore --from URL --recovery-key FILE --config FILE",
         OPTIONS(
             OPTION("--recovery-key FILE",
                    "a private recovery key of the old cluster; repeat it if the keys have changed",

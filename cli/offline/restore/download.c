@@ -153,7 +153,7 @@ int restore_download(struct restore *restore, const atomic_bool *pausing)
     fetch->stopping = NULL; /* the build would obey it too */
     SR_TRY(status);
     uint64_t reused_bytes = fetch->kept_bytes > before_bytes ? fetch->kept_bytes - before_bytes : 0;
-    fprintf(stderr, "strongroom backup restore: downloaded %.1f MiB, reused %.1f MiB\n",
+    fprintf(stderr, "strongroom takeover restore: downloaded %.1f MiB, reused %.1f MiB\n",
             (double)fetch->fetched_bytes / 1048576, (double)reused_bytes / 1048576);
     return SR_OK;
 }

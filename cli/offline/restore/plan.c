@@ -93,7 +93,7 @@ int restore_make_plan(struct restore *restore)
 {
     struct sr_err *err = &restore->err;
     source_set_plan_options(&restore->source, &restore->plan_options);
-    fprintf(stderr, "strongroom backup restore: reading the manifests at %s\n",
+    fprintf(stderr, "strongroom takeover restore: reading the manifests at %s\n",
             sr_target_title(restore->source.targets[0]));
     int status = read_manifests(restore, err);
     /* A dry run is a check of the backups, so it fails on corruption. */

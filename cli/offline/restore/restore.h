@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * The state of one `backup restore`, and the steps that command.c runs in order. Private to this
+ * The state of one `takeover restore`, and the steps that command.c runs in order. Private to this
  * folder. Every function blocks, runs on the main thread, and leaves its error in restore->err.
  */
 #ifndef SR_CLI_OFFLINE_RESTORE_RESTORE_H
@@ -67,7 +67,7 @@ struct restore {
 
 static inline void restore_print_error(const char *text)
 {
-    fprintf(stderr, "strongroom backup restore: %s\n", text);
+    fprintf(stderr, "strongroom takeover restore: %s\n", text);
 }
 
 static inline struct sr_targets restore_targets_of(struct restore *restore)

@@ -128,9 +128,7 @@ static void check_successor_keys(struct restore *restore, struct losses *losses)
         !sr_generation_is_higher(lineage->restored->generation, &parent->generation)) {
         return;
     }
-    const struct sr_policy *policy =
-        parent->policy != NULL ? parent->policy : &restore->config->policy;
-    if (!sr_trust_is_signed(&restore->takeover.reader.trust, policy, lineage->restored)) {
+    if (!sr_takeover_reader_trusts(&restore->takeover.reader, lineage->restored)) {
         losses_list(losses, SR_LOSS(UNSIGNED_KEYS, NULL,
                                     sr_generation_text(lineage->restored->generation, text)));
     }

@@ -2,6 +2,13 @@
  *
  * Implements the lifetime of an open blob, and reads. The rest of the last chunk is kept, so that
  * small reads cost no request.
+ *
+ * Invariants:
+ * 1. At most one of the application's calls uses a blob at a time.
+ * 2. The application and each call hold a reference, and the blob holds one on the client. So it
+ *    can be closed while calls are in flight, or after the client.
+ * 3. A reader reads every chunk at the revision of the version that it has opened, and from the
+ *    same cluster. So it never mixes two versions.
  */
 #include "client/lib/api/blob.h"
 
@@ -9,9 +16,11 @@
 
 void blob_unref(struct strongroom_blob *blob)
 {
+    sr_check(blob->references > 0);
     if (--blob->references > 0) {
         return;
     }
+    sr_check(blob->call == NULL && blob->chunks_in_flight == 0);
     blob->client->references--;
     explicit_bzero(blob->upload, sizeof(blob->upload));
     sr_buf_close(&blob->chunk);
@@ -22,6 +31,7 @@ void blob_unref(struct strongroom_blob *blob)
 static void detach(struct call *call)
 {
     struct strongroom_blob *blob = call->task;
+    sr_check(blob->call == call);
     blob->call = NULL;
     blob_unref(blob);
 }
@@ -39,6 +49,8 @@ bool blob_attach(struct call *call, struct strongroom_blob *blob, enum blob_stat
     } else {
         blob->call = call;
         blob->references++;
+        /* After a replacement, the blob's revision or upload means nothing, so the call must
+         * fail. */
         call->generation = blob->generation;
         call->caller = call->caller != NULL ? call->caller : blob->caller;
         call->task = blob;
@@ -68,6 +80,7 @@ struct strongroom_blob *blob_new(struct call *call, struct strongroom_bytes key)
         call_fail_no_memory(call);
         return NULL;
     }
+    /* This cannot fail for a new blob. */
     (void)blob_attach(call, blob, BLOB_UNUSABLE);
     return blob;
 }
@@ -132,6 +145,7 @@ static void on_chunk(struct call *call)
     }
     struct strongroom_bytes data =
         bytes_of(((const Strongroom__V1__BlobReadResponse *)call->response)->data);
+    /* Without memory, the next read merely needs a request. */
     if (data.size > blob->wanted && sr_buf_try_reserve(&blob->chunk, data.size)) {
         sr_buf_append(&blob->chunk, data.data, data.size);
     }
@@ -142,6 +156,7 @@ static void on_chunk(struct call *call)
 static void begin_read(struct call *call, int64_t offset, size_t size)
 {
     struct strongroom_blob *blob = call->task;
+    /* For an offset before the chunk, this wraps around, and so is not inside it either. */
     uint64_t skipped = (uint64_t)offset - (uint64_t)blob->chunk_offset;
     if (size == 0 || offset >= blob->size) {
         call->result.data = strongroom_text("");
@@ -149,6 +164,7 @@ static void begin_read(struct call *call, int64_t offset, size_t size)
         size_t left = blob->chunk.size - skipped;
         struct strongroom_bytes part = {(const char *)blob->chunk.data + skipped,
                                         size < left ? size : left};
+        /* The result may outlive the chunk, which the next read replaces. */
         const char *copy = call_copy(call, &call->arena, part);
         call->result.data = (struct strongroom_bytes){copy, copy != NULL ? part.size : 0};
     } else {

@@ -1,12 +1,28 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Uploads blobs. Each chunk is a background call, and the application's call is parked while the
- * window is full.
+ * Uploads blobs:
+ *
+ * 1. strongroom_blob_create starts an upload, and gets the secret that names it.
+ * 2. Writes are cut into chunks. Each is a background call, and the application's call is parked
+ *    while the window is full.
+ * 3. Finishing sends the last, short chunk, and waits for all of them.
+ * 4. A put publishes the upload, either here or in the application's transaction.
+ *
+ * Invariants:
+ * 1. A write returns before its chunks are stored, so a failure may surface only in a later call.
+ *    The first one is recorded in the blob, and fails all later calls. No blob is published with a
+ *    gap.
+ * 2. Each chunk names its offset, so chunks may arrive in any order, or twice, and need no request
+ *    ID.
+ * 3. At most WINDOW_CHUNKS are in flight, which bounds the memory of an upload.
+ *
+ * The steps of chunks run in the loop, and those of the application's call on its owner's thread,
+ * all with the mutex.
  */
 #include <stdio.h>
 
 #include "client/lib/api/blob.h"
-#include "client/lib/reserved.h"
+#include "client/lib/core/reserved.h"
 
 #define WINDOW_CHUNKS 4
 #define ABORT_MS      5000
@@ -90,7 +106,9 @@ static void on_chunk_stored(struct call *background)
 {
     struct strongroom_blob *blob = background->task;
     note_failure(blob, background);
+    sr_check(blob->chunks_in_flight > 0);
     blob->chunks_in_flight--;
+    /* The application's call checks for itself whether what it waits for has happened. */
     if (blob->call != NULL && blob->call->state == CALL_PARKED) {
         call_finish(blob->call);
     }
@@ -100,6 +118,8 @@ static void on_chunk_stored(struct call *background)
 static void send_chunk(struct call *call, struct strongroom_bytes chunk)
 {
     struct strongroom_blob *blob = call->task;
+    sr_check(blob->chunks_in_flight < WINDOW_CHUNKS && chunk.size > 0 &&
+             chunk.size <= SR_BLOB_CHUNK_BYTES);
     struct call *background = call_new(call->client, blob);
     if (background == NULL) {
         call_fail_no_memory(call);
@@ -107,6 +127,7 @@ static void send_chunk(struct call *call, struct strongroom_bytes chunk)
     }
     blob->chunks_in_flight++;
     blob->references++;
+    /* The chunk may outlive the application's call, but its reference keeps the blob alive. */
     background->caller = blob->caller;
     background->deadline_ms = blob->timeout_ms == STRONGROOM_FOREVER
                                   ? CALL_NEVER
@@ -124,10 +145,12 @@ static void send_buffered(struct call *call, struct strongroom_blob *blob)
 static void consume(struct call *call)
 {
     struct strongroom_blob *blob = call->task;
+    sr_check(blob->chunk.size < SR_BLOB_CHUNK_BYTES);
     size_t space = SR_BLOB_CHUNK_BYTES - blob->chunk.size;
     struct strongroom_bytes part = {blob->unsent.data,
                                     blob->unsent.size < space ? blob->unsent.size : space};
     blob->unsent = (struct strongroom_bytes){part.data + part.size, blob->unsent.size - part.size};
+    /* A whole chunk need not pass through the buffer. */
     if (part.size == SR_BLOB_CHUNK_BYTES) {
         send_chunk(call, part);
     } else if (!sr_buf_try_reserve(&blob->chunk, part.size)) {
@@ -170,6 +193,7 @@ enum strongroom_code strongroom_blob_write(struct strongroom_blob *blob,
     if (blob_attach(call, blob, BLOB_WRITING)) {
         set_timeout(blob, options);
         blob->unsent = data;
+        /* An asynchronous call returns before it has consumed the data. */
         if (call->done != NULL) {
             blob->unsent.data = call_copy(call, &call->scratch, data);
         }
@@ -186,6 +210,7 @@ enum strongroom_code strongroom_blob_write(struct strongroom_blob *blob,
 static void continue_finish(struct call *call)
 {
     struct strongroom_blob *blob = call->task;
+    /* If the window is full, this step runs again when a chunk is stored. */
     if (is_healthy(call) && blob->chunk.size > 0 && blob->chunks_in_flight < WINDOW_CHUNKS) {
         send_buffered(call, blob);
     }
@@ -216,6 +241,7 @@ static enum strongroom_code finish(struct strongroom_blob *blob, bool commits,
 {
     struct strongroom *client = blob != NULL ? blob->client : NULL;
     struct call *call = call_begin(client, &options);
+    /* A finished blob is accepted too, so that a commit can follow, or be repeated. */
     if (blob != NULL &&
         blob_attach(call, blob, blob->state == BLOB_FINISHED ? BLOB_FINISHED : BLOB_WRITING)) {
         call->flags &= ~(uint32_t)STRONGROOM_REPEATABLE; /* a second attempt finds no upload */
@@ -242,6 +268,7 @@ enum strongroom_code strongroom_blob_commit(struct strongroom_blob *blob,
 
 static void on_aborted(struct call *background)
 {
+    sr_check(background->client->revoke_count > 0);
     background->client->revoke_count--;
 }
 
@@ -254,9 +281,12 @@ void strongroom_blob_close(struct strongroom_blob *blob)
     client_lock(client);
     client_read_clock(client);
     blob->is_closed = true;
+    /* Its step then sees is_closed, and fails it. */
     if (blob->call != NULL && blob->call->state == CALL_PARKED) {
         call_finish(blob->call);
     }
+    /* A finished upload is not aborted, because a transaction may still publish it. If the abort is
+     * lost, the upload expires. */
     struct call *background =
         blob->state == BLOB_WRITING ? call_new_for(client, blob->caller, NULL) : NULL;
     if (background != NULL) {

@@ -1,8 +1,10 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Implements strongroom_get_members and strongroom_get_status.
+ * Implements strongroom_get_members and strongroom_get_status. Neither requires a leader, because
+ * they are most useful when the cluster has none. The strings of a result point into the unpacked
+ * response, which lives as long as the call.
  */
-#include "client/lib/probe.h"
+#include "client/lib/api/entry.h"
 #include "proto/strongroom.pb-c.h"
 
 static void call_any_node(struct call *call, enum sr_method_id method, call_step *then)
@@ -36,6 +38,7 @@ static void on_etcd_members(struct call *call)
 
 static void on_members(struct call *call)
 {
+    /* The server is etcd, whose list has no zones. */
     if (call->result.grpc_code == SR_GRPC_UNIMPLEMENTED) {
         call_any_node(call, SR_METHOD_ETCD_CLUSTER_MEMBER_LIST, on_etcd_members);
         return;

@@ -1,7 +1,11 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
  * Implements the calls that request, cancel, and query the erasure of a subject, and those for
- * legal holds and retain-until dates.
+ * legal holds and retain-until dates. Each is one request, and the server decides what is allowed.
+ *
+ * The changes reject options.fence. Only a transaction can check a fence, and they cannot be part
+ * of one, so the application would rely on a protection that it does not have. They also stay with
+ * their cluster after a takeover (CALL_ONE_CLUSTER in core/call.c).
  */
 #include "client/lib/api/kv.h"
 #include "proto/erasure.pb-c.h"

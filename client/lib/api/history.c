@@ -1,11 +1,16 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
  * Implements strongroom_revision_at, strongroom_history, and strongroom_changes.
+ *
+ * Each call reads one page, and the application passes its token or position to the next. So the
+ * library keeps no state between pages, and any node can serve each of them. A page is delivered
+ * whole or not at all: the result is set only after every element has been converted. Its strings
+ * point into the unpacked response, which lives as long as the call.
  */
 #include <string.h>
 
 #include "client/lib/api/kv.h"
-#include "client/lib/reserved.h"
+#include "client/lib/core/reserved.h"
 #include "proto/history.pb-c.h"
 
 static void on_revision(struct call *call)
@@ -204,6 +209,7 @@ enum strongroom_code strongroom_changes(struct strongroom *client, struct strong
     struct call *call = call_begin(client, &options);
     if (call != NULL && select_keys(call, keys, options, &request)) {
         request.position = binary_of(position);
+        /* A position takes precedence, so that a loop can pass the same options for every page. */
         request.after_revision = position.size == 0 ? options->revision : 0;
         request.limit = options->limit;
         call_send(call, SR_METHOD_HISTORY_CHANGES, CALL_READ, &request.base, on_changes);

@@ -1,9 +1,11 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Implements strongroom_find.
+ * Implements strongroom_find, which reads one page of a lookup in one of the server's indexes. An
+ * option that a lookup cannot honor is rejected, because ignoring a revision or a fence would
+ * return records that look right.
  */
 #include "client/lib/api/kv.h"
-#include "client/lib/reserved.h"
+#include "client/lib/core/reserved.h"
 #include "proto/index.pb-c.h"
 #include "proto/message.h"
 

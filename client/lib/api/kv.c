@@ -1,14 +1,21 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Implements get, put, and delete. A fenced operation is wrapped in a transaction that succeeds
- * only if the lock key's create revision still equals the fencing token.
+ * Implements get, put, and delete, and the sending of operations for all other calls on records.
+ *
+ * A fenced operation is wrapped in a transaction that succeeds only if the lock key's create
+ * revision still equals the fencing token. kv_send wraps it and kv_read_response unwraps it, so the
+ * callers need not know. They must not change call.fence between the two.
+ *
+ * A response is untrusted: the server chooses the number and the types of its parts. So each part
+ * is identified by its descriptor before it is read. Records point into the unpacked response, and
+ * are valid until the call unpacks another.
  */
 #include "client/lib/api/kv.h"
 
 #include <string.h>
 
-#include "client/lib/reserved.h"
-#include "client/lib/routing.h"
+#include "client/lib/core/reserved.h"
+#include "client/lib/rpc/health.h"
 #include "proto/message.h"
 
 bool kv_keys(struct call *call, struct sr_arena *arena, struct strongroom_bytes key,
@@ -55,10 +62,13 @@ void kv_send(struct call *call, Etcdserverpb__RequestOp *op, unsigned traits, ca
         [ETCDSERVERPB__REQUEST_OP__REQUEST_REQUEST_DELETE_RANGE] = SR_METHOD_KV_DELETE_RANGE,
         [ETCDSERVERPB__REQUEST_OP__REQUEST_REQUEST_TXN] = SR_METHOD_KV_TXN,
     };
+    sr_check(op->request_case != ETCDSERVERPB__REQUEST_OP__REQUEST__NOT_SET);
     const struct strongroom_lock *fence = call->fence;
     if (fence == NULL) {
         call_send(call, methods[op->request_case], traits, sr_message_get_oneof(&op->base), then);
     } else if (fence->token <= 0 || fence->key_size == 0 || fence->key_size > sizeof(fence->key)) {
+        /* A missing key has the create revision 0, so a token of 0 would pass the fence exactly
+         * when the lock is not held. */
         call_fail(call, STRONGROOM_INVALID, "options.fence is not an acquired lock");
     } else {
         struct operation fenced;
@@ -95,8 +105,9 @@ const struct strongroom_record *kv_records(struct call *call, Mvccpb__KeyValue *
 int64_t kv_revision(struct call *call, const Etcdserverpb__ResponseHeader *header)
 {
     struct strongroom *client = call->client;
+    /* There has been an election, and writes would keep going to the old leader until a probe. */
     if (header != NULL && client->term != 0 && header->raft_term > client->term) {
-        routing_alert(client);
+        health_alert(client);
     }
     if (header != NULL && header->revision > client->revision) {
         client->revision = header->revision;
@@ -113,6 +124,8 @@ static bool is_response_to(const ProtobufCMessage *message, enum sr_method_id me
 static const Etcdserverpb__ResponseHeader *read_op_response(struct call *call, const void *message,
                                                             struct strongroom_response *ret)
 {
+    /* The only nested transaction that the library builds is the move of a blob (txn.c). Its first
+     * operation is the put. */
     const Etcdserverpb__TxnResponse *move = message;
     if (is_response_to(message, SR_METHOD_KV_TXN) && move->n_responses > 0) {
         message = sr_message_get_oneof(&move->responses[0]->base);
@@ -170,6 +183,7 @@ bool kv_read_response(struct call *call)
     if (!call_is_ok(call)) {
         return false;
     }
+    sr_check(call->response != NULL);
     if (call->fence == NULL) {
         call->result.revision = kv_revision(call, read_response(call, call->response));
     } else if (fenced->succeeded) {
@@ -178,6 +192,8 @@ bool kv_read_response(struct call *call)
                                       : NULL);
         call->result.revision = kv_revision(call, fenced->header);
     } else {
+        /* This attempt had no effect. But without a request ID, an earlier one may have been
+         * applied while the lock was still held. */
         call->outcome_unknown =
             call_has(call, CALL_CHANGES) && call_has(call, CALL_REPEATABLE) && call->tries > 0;
         call_fail(call, STRONGROOM_EXPIRED, "the lock is no longer held");
@@ -194,6 +210,7 @@ void kv_finish(struct call *call)
 
 static void on_one_key(struct call *call)
 {
+    /* With COUNT_ONLY, a key that exists has no record either. */
     if (kv_read_response(call) && call->result.record_count == 0 &&
         (call->result.count == 0 || (call->flags & STRONGROOM_COUNT_ONLY) == 0)) {
         call_fail(call, STRONGROOM_NOT_FOUND, "key not found");

@@ -6,8 +6,8 @@
 #ifndef SR_CLIENT_LIB_API_KV_H
 #define SR_CLIENT_LIB_API_KV_H
 
+#include "client/lib/api/entry.h"
 #include "client/lib/api/operation.h"
-#include "client/lib/client.h"
 
 /* Check @key and @options, and copy the keys that they name into @arena. */
 bool kv_keys(struct call *call, struct sr_arena *arena, struct strongroom_bytes key,

@@ -3,6 +3,11 @@
  * Implements the lease calls. A grant has no request ID: if it is sent twice, the first lease stays
  * empty and expires. In return, the client knows when its lease started, and the same code works
  * against etcd.
+ *
+ * A successful grant or renewal starts a keepalive (cluster/keepalive.c). Once the application has
+ * started to revoke a lease, nothing may renew it, so that it expires even if the revocation fails.
+ * A renewal that is in flight could restart the keepalive, so client.lease_calls tracks those,
+ * under the mutex.
  */
 #include "client/lib/api/lease.h"
 
@@ -33,6 +38,7 @@ void lease_grant(struct call *call, int64_t ttl_seconds, call_step *then)
 bool lease_read_grant(struct call *call)
 {
     const Etcdserverpb__LeaseGrantResponse *response = call->response;
+    /* The ID 0 means no lease, so the keys that the application attaches would never expire. */
     if (call_is_ok(call) && (response->id == 0 || response->ttl < 1)) {
         call_fail(call, STRONGROOM_PROTOCOL, "the response has no lease");
     }
@@ -137,6 +143,7 @@ static void send_revoke(struct call *call, int64_t lease, unsigned traits, call_
 
 static void on_abandoned(struct call *call)
 {
+    sr_check(call->client->revoke_count > 0);
     call->client->revoke_count--;
 }
 
@@ -156,6 +163,7 @@ void lease_abandon(struct strongroom *client, const struct strongroom_caller *ca
 
 void lease_give_up(struct call *call, int64_t lease, const char *reason)
 {
+    sr_check(call->is_background && call->state == CALL_HELD);
     keepalive_fail(call->client, lease, reason);
     if (!stop_renewing(call->client, lease)) {
         call->deadline_ms = call->client->now_ms + ABANDON_MS;
@@ -176,6 +184,7 @@ enum strongroom_code strongroom_lease_revoke(struct strongroom *client, int64_t 
                                              const struct strongroom_result **ret)
 {
     struct call *call = call_begin(client, &options);
+    /* Even if the call could not start, the lease must expire. The mutex is held either way. */
     if (client != NULL) {
         (void)stop_renewing(client, lease);
     }
@@ -188,6 +197,7 @@ enum strongroom_code strongroom_lease_revoke(struct strongroom *client, int64_t 
 static void on_time_to_live(struct call *call)
 {
     const Etcdserverpb__LeaseTimeToLiveResponse *response = call->response;
+    /* The protocol reports a missing lease by its TTL, and not by an error. */
     if (call_is_ok(call) && response->ttl < 0) {
         call_fail(call, STRONGROOM_NOT_FOUND, "lease not found");
     }
@@ -220,6 +230,28 @@ enum strongroom_code strongroom_lease_info(struct strongroom *client, int64_t le
         request.keys = (options->flags & STRONGROOM_COUNT_ONLY) == 0;
         call_send(call, SR_METHOD_LEASE_TIME_TO_LIVE, CALL_READ | CALL_TO_LEADER, &request.base,
                   on_time_to_live);
+    }
+    return call_run(client, call, ret);
+}
+
+int64_t strongroom_lease_left_ms(struct strongroom *client, int64_t lease)
+{
+    if (client == NULL) {
+        return 0;
+    }
+    client_lock(client);
+    int64_t left_ms = keepalive_left_ms(client, lease);
+    client_unlock(client);
+    return left_ms;
+}
+
+enum strongroom_code strongroom_lease_wait(struct strongroom *client, int64_t lease,
+                                           const struct strongroom_options *options,
+                                           const struct strongroom_result **ret)
+{
+    struct call *call = call_begin(client, &options);
+    if (call != NULL) {
+        keepalive_wait(call, lease, NULL);
     }
     return call_run(client, call, ret);
 }

@@ -5,7 +5,7 @@
 #ifndef SR_CLIENT_LIB_API_LEASE_H
 #define SR_CLIENT_LIB_API_LEASE_H
 
-#include "client/lib/keepalive.h"
+#include "client/lib/cluster/keepalive.h"
 
 /* Requests a lease. @then must first call lease_read_grant. */
 void lease_grant(struct call *call, int64_t ttl_seconds, call_step *then);

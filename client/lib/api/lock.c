@@ -9,13 +9,22 @@
  *                                   └───────────────────────────────┘
  *
  * The server's Lock service does the same, but loses the queue position if its node fails.
+ *
+ * Invariants:
+ * 1. The create revision of a candidate's key is both its place in the queue and its fencing token.
+ * 2. Only a read decides who holds the lock. A watch is just a reason to read again, so it may lose
+ *    events or fire needlessly.
+ * 3. A candidate that fails, for whatever reason, revokes its lease. Its key would otherwise block
+ *    everyone behind it.
+ *
+ * The whole acquisition is one call. Its steps run on its owner's thread, with the mutex.
  */
 #include <inttypes.h>
 #include <stdio.h>
 #include <string.h>
 
 #include "client/lib/api/lease.h"
-#include "client/lib/api/stream.h"
+#include "client/lib/api/watch.h"
 
 #define LEASE_DIGITS "0123456789abcdef" /* as many as the longest id has */
 /* Tolerance for a deadline that expires during the read between two watches. */
@@ -48,6 +57,8 @@ static void leave_queue(struct call *call)
     stream_free(queue->watch);
     if (!call_is_ok(call) && queue->lock.lease != 0) {
         enum strongroom_code code = call->result.code;
+        /* This shows the application whether another client held the lock, or the cluster was just
+         * unreachable. */
         call->result.count = (code == STRONGROOM_TIMEOUT || code == STRONGROOM_UNAVAILABLE) &&
                              queue->blocked_ms != 0 &&
                              call->client->now_ms - queue->blocked_ms <= RECENT_MS;
@@ -65,8 +76,10 @@ static struct queue *new_queue(struct call *call, struct strongroom_bytes name, 
     }
     call->task = queue;
     call->cleanup = leave_queue;
+    /* The reads are fenced by the candidate's own key instead (on_joined). */
     call->fence = NULL;
     queue->check = check;
+    /* This checks that the longest key fits, and then keeps only "name/" of it. */
     queue->prefix =
         (struct strongroom_bytes){kv_key_below(call, name, LEASE_DIGITS).data, name.size + 1};
     return call_is_ok(call) && kv_keys(call, &call->scratch, queue->prefix, &below, &queue->keys)
@@ -77,11 +90,13 @@ static struct queue *new_queue(struct call *call, struct strongroom_bytes name, 
 static void on_change(struct call *call)
 {
     struct queue *queue = call->task;
+    /* A live watch would have reported the release, so the predecessor has existed until now. */
     if (stream_is_live(queue->watch)) {
         queue->blocked_ms = call->client->now_ms;
     }
     stream_free(queue->watch);
     queue->watch = NULL;
+    /* A watch that has lost events, to a compaction or a promotion, is replaced by a read too. */
     if (call_is_ok(call) || call->result.code == STRONGROOM_COMPACTED) {
         queue->check(call);
     }
@@ -92,6 +107,7 @@ static void await_change(struct call *call)
 {
     struct queue *queue = call->task;
     const struct strongroom_result *read = &call->result;
+    sr_check(queue->watch == NULL);
     queue->watch = read->record_count > 0
                        ? watch_after(call, read->records[0].key, 0, read->revision)
                        : watch_after(call, queue->prefix, STRONGROOM_PREFIX, read->revision);
@@ -120,6 +136,7 @@ static void read_by_age(struct call *call, struct key_range keys, int64_t before
 static void set_checking(struct call *call, bool is_checking)
 {
     struct guard *guard = call->task;
+    sr_check(call->client->replacement.lock_checks >= (size_t)guard->is_checking);
     call->client->replacement.lock_checks -= guard->is_checking;
     call->client->replacement.lock_checks += is_checking;
     guard->is_checking = is_checking;
@@ -139,7 +156,7 @@ static void on_holder(struct call *call)
         call->result.records[0].create_revision == guard->token) {
         set_checking(call, false);
         call->deadline_ms = CALL_NEVER;
-        keepalive_await_verification(call, guard->lease, verify_lock);
+        keepalive_wait(call, guard->lease, verify_lock);
     } else {
         lease_give_up(call, guard->lease, "the promoted cluster did not confirm its lock");
     }
@@ -150,6 +167,8 @@ static void verify_lock(struct call *call)
     const struct guard *guard = call->task;
     if (call_is_ok(call)) {
         set_checking(call, true);
+        /* Fenced calls wait for this read, so it must end. The lock is worthless after its
+         * lease. */
         call->deadline_ms =
             call->client->now_ms + (uint64_t)keepalive_left_ms(call->client, guard->lease);
         read_by_age(call, guard->keys, 0, on_holder);
@@ -175,7 +194,8 @@ static bool start_guard(struct call *call)
     }
     background->task = guard;
     background->cleanup = end_guard;
-    keepalive_await_verification(background, guard->lease, verify_lock);
+    keepalive_wait(background, guard->lease, verify_lock);
+    /* The lease is no longer kept alive, so there is nothing to guard. */
     if (background->state == CALL_HELD) {
         call_drop(background);
     }
@@ -199,16 +219,19 @@ static void on_acquired(struct call *call)
 static void on_predecessor(struct call *call)
 {
     struct queue *queue = call->task;
+    /* EXPIRED means that our own key is gone, and gets a better message below. */
     if (!kv_read_response(call) && call->result.code != STRONGROOM_EXPIRED) {
         return;
     }
     int64_t left_ms = keepalive_left_ms(call->client, queue->lock.lease);
     queue->blocked_ms = call->result.record_count > 0 ? call->client->now_ms : 0;
+    /* The key may still exist, but the cluster could delete it at any moment. */
     if (!call_is_ok(call) || left_ms == 0) {
         call_fail(call, STRONGROOM_EXPIRED, "the lease expired while waiting for the lock");
     } else if (call->result.record_count == 0) {
         on_acquired(call);
     } else if (call->result.records[0].lease == 0) {
+        /* A key without a lease is no candidate, and would never expire. */
         call->result.hint = "choose a name with no records below it, such as locks/NAME";
         call_fail(call, STRONGROOM_INVALID,
                   "name has a record below it, which would block the lock forever");
@@ -234,10 +257,12 @@ static void on_joined(struct call *call)
     struct queue *queue = call->task;
     const struct strongroom_result *result = &call->result;
     if (!kv_read_response(call)) {
+        /* What the put has not found is its lease. */
         call->result.code =
             result->code == STRONGROOM_NOT_FOUND ? STRONGROOM_EXPIRED : result->code;
         return;
     }
+    /* An earlier attempt may have created the key, and has then determined our place. */
     bool existed = result->response_count == 1 && result->responses[0].record_count == 1;
     queue->lock.token =
         existed ? result->responses[0].records[0].create_revision : result->revision;
@@ -255,9 +280,12 @@ static void on_lease(struct call *call)
     char digits[sizeof(LEASE_DIGITS)];
     lock->lease = call->result.lease;
     size_t size = (size_t)snprintf(digits, sizeof(digits), "%" PRIx64, (uint64_t)lock->lease);
+    sr_check(queue->prefix.size + size <= sizeof(lock->key));
     memcpy(mempcpy(lock->key, queue->prefix.data, queue->prefix.size), digits, size);
     lock->key_size = queue->prefix.size + size;
 
+    /* The transaction puts the key if it is absent, and reads it otherwise. So it is safe to retry
+     * without a request ID, also against etcd. */
     ProtobufCBinaryData key = {lock->key_size, (uint8_t *)lock->key};
     struct operation parts[3];
     Etcdserverpb__Compare absent;
@@ -283,6 +311,7 @@ enum strongroom_code strongroom_campaign(struct strongroom *client, struct stron
     const char *copy = queue == NULL ? NULL : call_copy(call, &call->scratch, value);
     if (copy != NULL) {
         queue->value = (struct strongroom_bytes){copy, value.size};
+        /* The wait can be longer than the TTL. */
         call->flags &= ~(uint32_t)STRONGROOM_NO_RENEWAL;
         lease_grant(call, ttl_seconds, on_lease);
     }
@@ -302,6 +331,9 @@ enum strongroom_code strongroom_release(struct strongroom *client,
                                         const struct strongroom_options *options,
                                         const struct strongroom_result **ret)
 {
+    if (lock == NULL) {
+        return result_without_call(RESULT_NULL_ARGUMENT, ret);
+    }
     return strongroom_lease_revoke(client, lock->lease, options, ret);
 }
 
@@ -311,6 +343,9 @@ enum strongroom_code strongroom_proclaim(struct strongroom *client,
                                          const struct strongroom_options *options,
                                          const struct strongroom_result **ret)
 {
+    if (lock == NULL) {
+        return result_without_call(RESULT_NULL_ARGUMENT, ret);
+    }
     struct strongroom_options fenced = options != NULL ? *options : (struct strongroom_options){0};
     fenced.fence = lock;
     fenced.lease = lock->lease;

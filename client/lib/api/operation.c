@@ -2,11 +2,16 @@
  *
  * Builds KV requests. In etcd's API, a range end of one zero byte means unbounded, and keys cannot
  * be empty.
+ *
+ * A mistake in a range can delete or reveal far more than the application has meant. So arguments
+ * that are ambiguous, or that look like a variable that was not set, are rejected instead of
+ * interpreted.
  */
 #include "client/lib/api/operation.h"
 
 #include <string.h>
 
+#include "base/check.h"
 #include "proto/message.h"
 
 static const struct strongroom_options no_options;
@@ -42,17 +47,21 @@ bool key_range_make(struct sr_arena *arena, struct strongroom_bytes key,
     struct strongroom_bytes end = options->end;
     bool is_prefix = (options->flags & STRONGROOM_PREFIX) != 0;
     if (is_prefix) {
+        /* The end of a prefix is the prefix with its last byte incremented. 0xff cannot be, so such
+         * bytes are dropped first. If none remains, every later key has the prefix. */
         end = key;
         while (end.size > 0 && (uint8_t)end.data[end.size - 1] == 0xff) {
             end.size--;
         }
     }
     bool is_endless = (is_prefix && end.size == 0) || (options->flags & STRONGROOM_FROM_KEY) != 0;
+    /* An empty start becomes the smallest key that can exist. */
     if (!binary_copy(arena, key.size > 0 ? key : zero, &ret->key) ||
         !binary_copy(arena, is_endless ? zero : end, &ret->end)) {
         return false;
     }
     if (is_prefix && !is_endless) {
+        sr_check(ret->end.len > 0 && ret->end.data[end.size - 1] != 0xff);
         ret->end.data[end.size - 1]++;
     }
     return true;
@@ -185,6 +194,7 @@ Etcdserverpb__Compare *condition_make(Etcdserverpb__Compare *compare, enum stron
         [STRONGROOM_LESS] = ETCDSERVERPB__COMPARE__COMPARE_RESULT__LESS,
         [STRONGROOM_NOT_EQUAL] = ETCDSERVERPB__COMPARE__COMPARE_RESULT__NOT_EQUAL,
     };
+    sr_check((size_t)relation < sizeof(results) / sizeof(results[0]));
     etcdserverpb__compare__init(compare);
     compare->key = key;
     compare->result = results[relation];

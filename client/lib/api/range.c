@@ -3,6 +3,12 @@
  * Reads a range as a stream. The first page fixes the revision. The rest uses RangeStream if the
  * server supports it, because for each Range page the server counts all remaining keys. Strongroom
  * limits both kinds of message by bytes.
+ *
+ * Invariants:
+ * 1. `next_page` always requests exactly the records that were not delivered, at that revision. So
+ *    the range can resume at any node, without a gap or a duplicate.
+ * 2. `left` counts those records, starting from the count of the first page. If the server
+ *    disagrees, the range fails instead of passing for a complete snapshot.
  */
 #include "client/lib/api/stream.h"
 
@@ -45,6 +51,7 @@ static bool advance_past(struct range *range, struct call *reader, ProtobufCBina
 {
     ProtobufCBinaryData *key =
         range->is_descending ? &range->next_page.get.range_end : &range->next_page.get.key;
+    /* An arena frees nothing, so a buffer for each page would grow with the range. */
     if (last.len >= range->key_capacity) {
         uint8_t *buffer = call_alloc(reader, &range->stream.arena, 2 * last.len + 1);
         if (buffer == NULL) {
@@ -103,6 +110,8 @@ static bool on_page(struct strongroom_stream *stream, struct call *reader, struc
         }
     }
     reader->result.revision = range->next_page.get.revision;
+    /* The call that opens the range gets only the revision and the count. The page stays in the
+     * input for the first strongroom_next. */
     if (reader->is_opening) {
         reader->result.count = range->left;
         call_finish(reader);
@@ -120,6 +129,7 @@ static bool on_page(struct strongroom_stream *stream, struct call *reader, struc
 static bool range_should_resume(struct strongroom_stream *stream, const struct call *rpc)
 {
     struct range *range = (struct range *)stream;
+    /* The server lacks RangeStream, or has closed it before the last record. Pages always work. */
     if (range->is_streaming &&
         (call_is_ok(rpc) || rpc->result.grpc_code == SR_GRPC_UNIMPLEMENTED)) {
         range->may_stream = false;
@@ -130,8 +140,8 @@ static bool range_should_resume(struct strongroom_stream *stream, const struct c
            (range->has_started && rpc->error.known == SR_API_FUTURE_REVISION);
 }
 
-struct strongroom_stream *range_new(struct call *call, struct strongroom_bytes key,
-                                    const struct strongroom_options *options)
+static struct strongroom_stream *range_new(struct call *call, struct strongroom_bytes key,
+                                           const struct strongroom_options *options)
 {
     static const struct stream_kind kind = {sizeof(struct range), request_next_page, on_page,
                                             range_should_resume};
@@ -147,7 +157,16 @@ struct strongroom_stream *range_new(struct call *call, struct strongroom_bytes k
     }
     operation_get(&range->next_page, keys, options);
     range->is_descending = (options->flags & STRONGROOM_DESCENDING) != 0;
+    /* A limit is the size of the pages that the application wants. */
     range->may_stream = options->limit == 0 && !range->is_descending;
     range->next_page.get.limit = options->limit == 0 ? PAGE_RECORDS : options->limit;
     return &range->stream;
+}
+
+enum strongroom_code strongroom_range(struct strongroom *client, struct strongroom_bytes key,
+                                      struct strongroom_stream **ret_stream,
+                                      const struct strongroom_options *options,
+                                      const struct strongroom_result **ret)
+{
+    return stream_open(client, range_new, key, ret_stream, options, ret);
 }

@@ -1,6 +1,11 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
  * Implements raw calls, whose protobuf messages the application packs and unpacks.
+ *
+ * The library knows nothing about such a method, so it assumes the worst. A call is taken to be a
+ * write, unless it is marked REPEATABLE, and has no request ID, so it is not resent once it may
+ * have arrived. It may be slow without the node being unhealthy. A stream is retried only until its
+ * first data, because the library would not know where to resume.
  */
 #include <nghttp2/nghttp2.h>
 #include <string.h>
@@ -18,6 +23,7 @@ struct raw_stream {
 /* NULL: the call has failed. */
 static const char *copy_path(struct call *call, struct sr_arena *arena, const char *path)
 {
+    /* The path becomes a header, which nghttp2 sends without checking it. */
     if (path == NULL || *path != '/' || strlen(path) > PATH_BYTES_MAX ||
         !nghttp2_check_path((const uint8_t *)path, strlen(path))) {
         call_fail(call, STRONGROOM_INVALID, "method must have the form /package.Service/Method");
@@ -44,6 +50,7 @@ enum strongroom_code strongroom_call(struct strongroom *client, const char *meth
     struct call *call = call_begin(client, &options);
     const char *path = call == NULL ? NULL : copy_path(call, &call->scratch, method);
     if (path != NULL && options->repeat != NULL) {
+        /* Sending it would execute it a second time. */
         call_fail(call, STRONGROOM_OUTCOME_UNKNOWN, "options.repeat: this call has no request ID");
     } else if (path != NULL) {
         unsigned traits = (options->flags & STRONGROOM_REPEATABLE) != 0
@@ -97,6 +104,8 @@ enum strongroom_code strongroom_call_stream(struct strongroom *client, const cha
         raw->request =
             (struct strongroom_bytes){call_copy(call, &raw->stream.arena, request), request.size};
         if (!call_is_ok(call)) {
+            /* The application still gets the stream, and a read must not send the invalid
+             * request. */
             stream_end(&raw->stream, call->result.code, call->message);
         }
     }

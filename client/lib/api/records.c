@@ -11,6 +11,9 @@
  * Asynchronous calls that conflict form a queue per key, and only the first retries. Otherwise n
  * concurrent appends would take about n * n / 2 transactions. Synchronous calls do not queue,
  * because their thread may be the one that has to dispatch the others.
+ *
+ * The steps run on the thread of the call's owner. They hold the mutex, except while the
+ * application's `modify` runs.
  */
 #include <errno.h>
 #include <inttypes.h>
@@ -47,6 +50,8 @@ static bool read_number(struct call *call, const struct strongroom_record *recor
 {
     char text[NUMBER_BYTES] = {0};
     char *end = NULL;
+    /* A value that is too long stays empty, and so is rejected below. A missing record counts as
+     * 0. */
     memcpy(text, record->value.data, record->value.size < sizeof(text) ? record->value.size : 0);
     errno = 0;
     *ret = strtoll(text, &end, 10);
@@ -65,6 +70,8 @@ static void on_read(struct call *call)
     }
     struct strongroom_record current =
         call->result.record_count > 0 ? call->result.records[0] : kv_record(NULL);
+    /* The last write has failed although the counter is unchanged, so its other condition did.
+     * Every retry would fail in the same way. */
     if (change->entry_key.size > 0 && current.mod_revision == change->last_mod_revision) {
         call_fail(call, STRONGROOM_INVALID,
                   "the next journal entry already exists; the journal's counter key was modified");
@@ -102,6 +109,7 @@ static void leave_contenders(struct call *call)
     bool was_first = first_contender(change) == change;
     sr_list_remove(&change->link);
     struct change *next = was_first ? first_contender(change) : NULL;
+    /* One that is not parked has already failed, and passes the turn on in its own cleanup. */
     if (next != NULL && next->call->state == CALL_PARKED) {
         call_finish(next->call);
     }
@@ -110,6 +118,7 @@ static void leave_contenders(struct call *call)
 static void on_first_conflict(struct call *call)
 {
     struct change *change = call->task;
+    /* Only a call that has met a conflict joins the queue, so the usual case never searches it. */
     if (call->done != NULL) {
         sr_list_append(&call->client->contenders, &change->link);
         call->cleanup = leave_contenders;
@@ -128,6 +137,7 @@ static void on_written(struct call *call)
     if (!kv_read_response(call)) {
         return;
     }
+    /* This is a repeat, and its transaction has consumed the ID. So the outcome is now known. */
     if (!result->succeeded && change->last_mod_revision < 0) {
         call->outcome_unknown = false;
         result->hint = "make the call again without options.repeat";
@@ -162,6 +172,7 @@ static void write_if_unchanged(struct call *call, const struct strongroom_record
                        STRONGROOM_EQUAL, 0),
     };
     Etcdserverpb__RequestOp *ops[] = {
+        /* A put without the lease would detach the record from it. */
         operation_put(&parts[0], change->keys.key, binary_of(value),
                       &(struct strongroom_options){.lease = current->lease}),
         operation_get(&parts[1], change->keys, NULL),
@@ -176,6 +187,8 @@ static void write_modified(struct call *call, const struct strongroom_record *cu
 {
     const struct change *change = call->task;
     struct strongroom_bytes value = {"", 0};
+    /* The callback may be slow, or use the client. @current stays valid, because the call is
+     * held. */
     client_unlock(call->client);
     bool is_changed = change->modify(change->arg, current->version != 0 ? current : NULL, &value);
     client_lock(call->client);
@@ -197,7 +210,9 @@ static void write_sum(struct call *call, const struct strongroom_record *current
         return;
     }
     if (change->entry_key.size > 0) {
+        sr_check(change->entry_key.size == change->keys.key.len + sizeof(FIRST_ENTRY));
         char *digits = (char *)binary_of(change->entry_key).data + change->keys.key.len + 1;
+        /* The fixed width makes the order of the keys that of the numbers. */
         snprintf(digits, sizeof(FIRST_ENTRY), "%020" PRId64, number);
     }
     snprintf(text, sizeof(text), "%" PRId64, number);
@@ -206,6 +221,7 @@ static void write_sum(struct call *call, const struct strongroom_record *current
 
 static bool make_tag(struct change *change)
 {
+    /* The key's length is included, so that no other key and entry give the same bytes. */
     uint8_t head[17] = {(uint8_t)((change->modify != NULL) | (change->entry_key.size > 0) << 1)};
     sr_put_u64(head + 1, (uint64_t)change->amount);
     sr_put_u64(head + 9, change->keys.key.len);
@@ -238,6 +254,7 @@ static void begin_change(struct call *call, struct strongroom_bytes key, struct 
     call->tag = change->tag;
     call->task = change;
     call->flags &= ~(uint32_t)STRONGROOM_REPEATABLE; /* our own write would look like a conflict */
+    /* No record has the revision -1. */
     if (call->is_repeat) {
         write_if_unchanged(call, &(struct strongroom_record){.mod_revision = -1},
                            strongroom_text(""));

@@ -1,13 +1,30 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Implements the logic and public functions shared by range, watch, and raw streams.
+ * Implements the logic and public functions shared by range, watch, and raw streams. Whenever data
+ * arrives, an RPC ends, or a reader comes, `pump`:
+ *
+ * 1. discards the input if the client has left its cluster;
+ * 2. passes whole messages to the kind, for as long as there is a reader;
+ * 3. once no whole message is left, reopens the flow-control window;
+ * 4. starts another RPC if there is none, or reports the end to the reader.
+ *
+ * Invariants:
+ * 1. A message is consumed only when a reader is there to take it. So a strongroom_next that times
+ *    out or is canceled loses nothing.
+ * 2. The next RPC starts only after all whole messages are consumed, so the kind knows where to
+ *    resume. A partial message is discarded with its RPC.
+ * 3. The window stays closed while a whole message is unread, which bounds the input.
+ *
+ * Everything runs with the mutex. `pump` also runs inside a callback of nghttp2, and may drop the
+ * very RPC whose data has arrived.
  */
 #include "client/lib/api/stream.h"
 
 #include <stdio.h>
 #include <string.h>
 
-#include "client/lib/routing.h"
+#include "client/lib/rpc/attempt.h"
+#include "client/lib/rpc/health.h"
 
 #define STREAMS_MAX        2048 /* half of what a connection carries */
 #define KEPT_BYTES_MAX     ((size_t)4 << 20)
@@ -23,6 +40,7 @@ static void pump(struct strongroom_stream *stream);
 void *stream_new(struct call *call, const struct stream_kind *kind)
 {
     struct strongroom *client = call->client;
+    sr_check(kind->size >= sizeof(struct strongroom_stream));
     if (client->stream_count == STREAMS_MAX) {
         call_fail(call, STRONGROOM_LIMIT, "a client has at most %d streams", STREAMS_MAX);
         return NULL;
@@ -60,6 +78,7 @@ void stream_restart(struct strongroom_stream *stream)
 
 void stream_end(struct strongroom_stream *stream, enum strongroom_code code, const char *message)
 {
+    sr_check(code != STRONGROOM_OK);
     stream_restart(stream);
     stream->end = code;
     stream->grpc_code = 0;
@@ -76,7 +95,10 @@ static void cancel_stream(struct strongroom_stream *stream)
 void stream_free(struct strongroom_stream *stream)
 {
     if (stream != NULL) {
+        /* This drops the RPC and fails the reader, which both point to the stream. */
         cancel_stream(stream);
+        sr_check(stream->rpc == NULL && sr_list_is_empty(&stream->readers) &&
+                 stream->client->stream_count > 0);
         stream->client->stream_count--;
         stream->client->references--;
         sr_buf_close(&stream->input);
@@ -90,7 +112,7 @@ bool stream_is_live(const struct strongroom_stream *stream)
 {
     const struct call *rpc = stream->rpc;
     return rpc != NULL && rpc->state == CALL_SENT && rpc->attempt.has_data &&
-           routing_is_healthy(rpc->attempt.endpoint);
+           health_is_good(rpc->attempt.endpoint);
 }
 
 /* ---- The RPC ---- */
@@ -103,6 +125,7 @@ static struct call *reader_of(const struct strongroom_stream *stream)
 static void on_data(struct call *rpc, size_t size)
 {
     struct strongroom_stream *stream = rpc->task;
+    sr_check(stream->rpc == rpc);
     stream->unacked_bytes += size;
     stream->flags = 0; /* FAIL_FAST was for the call that opened it */
     stream->login = rpc->attempt.login;
@@ -113,8 +136,10 @@ static void on_data(struct call *rpc, size_t size)
 void stream_on_end(struct call *rpc)
 {
     struct strongroom_stream *stream = rpc->task;
+    sr_check(stream->rpc == rpc);
     stream->rpc = NULL;
     memcpy(stream->url, rpc->url, sizeof(stream->url));
+    /* Memory may be available later, so this does not end a stream that can resume. */
     if (rpc->result.code == STRONGROOM_NO_MEMORY && !call_has(rpc, CALL_RAW)) {
         if (reader_of(stream) != NULL) { /* the next reader retries */
             call_fail_no_memory(reader_of(stream));
@@ -123,6 +148,7 @@ void stream_on_end(struct call *rpc)
     }
     rpc->is_broken |= rpc->result.code == STRONGROOM_TIMEOUT; /* see limit_pause */
     if (!stream->kind->should_resume(stream, rpc)) {
+        /* Unlike stream_end, this keeps the input, which readers get before the end. */
         stream->end = call_is_ok(rpc) ? STRONGROOM_END : rpc->result.code;
         stream->grpc_code = rpc->result.grpc_code;
         stream->error = rpc->error;
@@ -134,6 +160,7 @@ void stream_on_end(struct call *rpc)
 
 static bool start_rpc(struct strongroom_stream *stream)
 {
+    sr_check(stream->rpc == NULL && stream->end == STRONGROOM_OK);
     stream_restart(stream);
     struct call *rpc = call_new(stream->client, stream);
     if (rpc == NULL) {
@@ -145,9 +172,11 @@ static bool start_rpc(struct strongroom_stream *stream)
     rpc->input = &stream->input;
     rpc->on_data = on_data;
     stream->kind->send_request(stream, rpc);
+    /* Each RPC is a new call without a backoff of its own. If the server ends each at once, the
+     * stream would spin. */
     if (stream->idle_rpcs > 1 && rpc->state == CALL_QUEUED) {
-        routing_delay(rpc, client_backoff_ms(stream->client, stream->idle_rpcs - 2,
-                                             BACKOFF_INITIAL_MS, BACKOFF_MAX_MS));
+        call_delay(rpc, client_backoff_ms(stream->client, stream->idle_rpcs - 2, BACKOFF_INITIAL_MS,
+                                          BACKOFF_MAX_MS));
     }
     stream->idle_rpcs++;
     return true;
@@ -158,12 +187,14 @@ static bool start_rpc(struct strongroom_stream *stream)
 /* Returns false if no complete message is buffered. */
 static bool peek(struct strongroom_stream *stream, struct sr_bytes *ret)
 {
+    sr_check(stream->consumed_bytes <= stream->input.size);
     size_t left = stream->input.size - stream->consumed_bytes;
     if (left < GRPC_PREFIX_BYTES) {
         return false;
     }
     const uint8_t *prefix = stream->input.data + stream->consumed_bytes;
     *ret = (struct sr_bytes){prefix + GRPC_PREFIX_BYTES, sr_get_u32(prefix + 1)};
+    /* The size is checked before the message has arrived, or the input would grow to 4 GiB. */
     if (prefix[0] != 0 || ret->size > GRPC_MESSAGE_BYTES_MAX) {
         stream_end(stream, STRONGROOM_PROTOCOL, "a message is compressed, or larger than 256 MiB");
         return false;
@@ -189,11 +220,12 @@ static void release_input(struct strongroom_stream *stream)
         sr_buf_consume(&stream->input, stream->consumed_bytes);
         stream->consumed_bytes = 0;
     }
+    /* One large message must not occupy memory for as long as a watch lives. */
     if (stream->input.size == 0 && stream->input.capacity > KEPT_BYTES_MAX) {
         sr_buf_close(&stream->input);
     }
     if (stream->unacked_bytes > 0 && stream->rpc != NULL && stream->rpc->state == CALL_SENT) {
-        connection_consume(stream->rpc, stream->unacked_bytes);
+        attempt_consume(stream->rpc, stream->unacked_bytes);
         stream->unacked_bytes = 0;
         stream->rpc->deadline_ms = CALL_NEVER;
     }
@@ -208,9 +240,12 @@ static void check_cluster(struct strongroom_stream *stream, const struct call *r
     } else if (stream->promotions == replacement->promotions || stream->end != STRONGROOM_OK) {
         return;
     } else if (reader != NULL && reader->is_opening && !reader->is_background) {
+        /* The application has seen nothing of this stream, so it can begin at the new cluster. */
         stream->promotions = replacement->promotions;
         stream_restart(stream);
     } else {
+        /* The new cluster may lack what was delivered. The remedy is the same as after a
+         * compaction: read again. */
         stream_end(stream, STRONGROOM_COMPACTED, replacement->message);
     }
 }
@@ -233,6 +268,7 @@ static void pump(struct strongroom_stream *stream)
         }
     }
     release_input(stream);
+    /* Otherwise a truncated stream would look complete. */
     if (stream->end == STRONGROOM_END && stream->input.size > 0) {
         stream_end(stream, STRONGROOM_PROTOCOL, "the stream ended in the middle of a message");
     }
@@ -250,6 +286,8 @@ static void pump(struct strongroom_stream *stream)
 
 void stream_read(struct strongroom_stream *stream, struct call *call, call_step *then)
 {
+    sr_check(call->state == CALL_HELD && call->client == stream->client);
+    /* Two readers could get their messages in either order. */
     if (reader_of(stream) != NULL) {
         call_fail(call, STRONGROOM_INVALID, "another call is already waiting on this stream");
         return;
@@ -260,11 +298,10 @@ void stream_read(struct strongroom_stream *stream, struct call *call, call_step 
 
 /* ---- The calls ---- */
 
-static enum strongroom_code open_stream(struct strongroom *client, stream_maker *make,
-                                        struct strongroom_bytes key,
-                                        struct strongroom_stream **ret_stream,
-                                        const struct strongroom_options *options,
-                                        const struct strongroom_result **ret)
+enum strongroom_code stream_open(struct strongroom *client, stream_maker *make,
+                                 struct strongroom_bytes key, struct strongroom_stream **ret_stream,
+                                 const struct strongroom_options *options,
+                                 const struct strongroom_result **ret)
 {
     struct call *call = call_begin(client, &options);
     *ret_stream = call == NULL ? NULL : make(call, key, options);
@@ -273,22 +310,6 @@ static enum strongroom_code open_stream(struct strongroom *client, stream_maker 
         stream_read(*ret_stream, call, NULL);
     }
     return call_run(client, call, ret);
-}
-
-enum strongroom_code strongroom_range(struct strongroom *client, struct strongroom_bytes key,
-                                      struct strongroom_stream **ret_stream,
-                                      const struct strongroom_options *options,
-                                      const struct strongroom_result **ret)
-{
-    return open_stream(client, range_new, key, ret_stream, options, ret);
-}
-
-enum strongroom_code strongroom_watch(struct strongroom *client, struct strongroom_bytes key,
-                                      struct strongroom_stream **ret_stream,
-                                      const struct strongroom_options *options,
-                                      const struct strongroom_result **ret)
-{
-    return open_stream(client, watch_new, key, ret_stream, options, ret);
 }
 
 enum strongroom_code strongroom_next(struct strongroom_stream *stream,

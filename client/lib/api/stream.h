@@ -45,7 +45,7 @@ struct strongroom_stream {
     struct server_error error;
     int64_t end_revision;
     char message[CALL_MESSAGE_BYTES];
-    char url[CALL_URL_BYTES];
+    char url[ADDRESS_URL_BYTES];
 };
 
 /* Make a stream for @call. NULL: the call has failed. */
@@ -67,10 +67,11 @@ void stream_free(struct strongroom_stream *stream);
  * NULL: @call has failed. */
 typedef struct strongroom_stream *stream_maker(struct call *call, struct strongroom_bytes key,
                                                const struct strongroom_options *options);
-stream_maker range_new;
-stream_maker watch_new;
-/* Creates a watch for the events after @revision. */
-struct strongroom_stream *watch_after(struct call *call, struct strongroom_bytes key,
-                                      uint32_t flags, int64_t revision);
+/* The whole of a public call that creates a stream with @make, and waits for its beginning. Like
+ * that call, it locks the mutex itself. */
+enum strongroom_code stream_open(struct strongroom *client, stream_maker *make,
+                                 struct strongroom_bytes key, struct strongroom_stream **ret_stream,
+                                 const struct strongroom_options *options,
+                                 const struct strongroom_result **ret);
 
 #endif

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Implements strongroom_export_subject.
+ * Implements strongroom_export_subject, which reads one page of everything that is stored about a
+ * subject. The server formats the lines, and the library passes them on unchanged.
  */
 #include "client/lib/api/kv.h"
 #include "proto/subject_export.pb-c.h"

@@ -1,10 +1,16 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Builds and commits transactions. The builder records its first error and ignores later calls. It
- * limits only its memory: the number of operations is the server's rule.
+ * Builds and commits transactions. The builder records its first error and ignores later calls, so
+ * that the application has to check only the commit. A transaction that lacks a condition or an
+ * operation is never sent. The builder limits only its memory: the number of operations is the
+ * server's rule.
+ *
+ * A transaction copies its arguments into its arena, and belongs to no client. So it has no mutex,
+ * and only one thread may build it at a time. A commit packs it before it returns, and does not
+ * change it.
  */
 #include "client/lib/api/kv.h"
-#include "client/lib/reserved.h"
+#include "client/lib/core/reserved.h"
 
 #define TXN_BYTES_MAX ((size_t)1 << 30)
 
@@ -72,6 +78,7 @@ static void *alloc_element(struct strongroom_txn *txn, size_t size, struct stron
  * is the next power of two. NULL: @txn has failed. */
 static void *grow_list(struct strongroom_txn *txn, void *list, size_t count)
 {
+    /* The list is full only if @count is 0 or a power of two. */
     if ((count & (count - 1)) != 0) {
         return list;
     }
@@ -86,6 +93,7 @@ void strongroom_txn_if(struct strongroom_txn *txn, enum strongroom_field field,
 {
     struct key_range range;
     Etcdserverpb__Compare *compare = alloc_element(txn, sizeof(*compare), key, NULL, &range);
+    /* The numbers are the application's, and condition_make asserts that it knows them. */
     bool is_known =
         ((unsigned)field <= STRONGROOM_MOD_REVISION_OF || field == STRONGROOM_LEASE_OF) &&
         (unsigned)relation <= STRONGROOM_NOT_EQUAL;
@@ -100,6 +108,7 @@ void strongroom_txn_if(struct strongroom_txn *txn, enum strongroom_field field,
 void strongroom_txn_if_value(struct strongroom_txn *txn, struct strongroom_bytes key,
                              enum strongroom_relation relation, struct strongroom_bytes value)
 {
+    /* This adds the condition, and the lines below turn it into one on the value. */
     strongroom_txn_if(txn, STRONGROOM_VERSION_OF, key, relation, 0);
     if (check_txn(txn, NULL)) {
         Etcdserverpb__Compare *compare = txn->conditions[txn->condition_count - 1];
@@ -114,6 +123,7 @@ static void add_op(struct strongroom_txn *txn, Etcdserverpb__RequestOp *op,
 {
     size_t *count = &txn->op_counts[txn->is_else];
     Etcdserverpb__RequestOp ***ops = &txn->ops[txn->is_else];
+    /* Ignoring them would leave the transaction unfenced, or apply it twice. */
     bool is_for_commit = options != NULL && (options->fence != NULL || options->repeat != NULL);
     if (check_txn(txn, is_for_commit ? "fence and repeat are options of the commit" : NULL) &&
         check_txn(txn, reserved_is_used_by_options(options) ? RESERVED_ERROR : NULL) &&
@@ -217,12 +227,14 @@ void strongroom_txn_else(struct strongroom_txn *txn)
 static void on_conditions(struct call *call)
 {
     kv_finish(call);
+    /* The application has not requested the read that send_conditions adds. */
     call->result.response_count = 0;
 }
 
 /* Adds a read, because a node serves a transaction without operations from possibly stale state. */
 static void send_conditions(struct call *call, struct strongroom_txn *txn)
 {
+    sr_check(txn->condition_count > 0 && !txn->writes);
     const struct strongroom_options counted = {.flags = STRONGROOM_COUNT_ONLY |
                                                         (call->flags & STRONGROOM_STALE)};
     struct operation parts[2];
@@ -234,6 +246,7 @@ static void send_conditions(struct call *call, struct strongroom_txn *txn)
 
 static void send_txn(struct call *call, struct strongroom_txn *txn)
 {
+    /* NULL is what strongroom_txn_new returns without memory. */
     if (txn == NULL || txn->out_of_memory) {
         call_fail_no_memory(call);
     } else if (txn->error != NULL) {

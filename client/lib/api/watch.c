@@ -2,11 +2,19 @@
  *
  * Implements a watch as a stream. Each new request starts at the first undelivered revision.
  * Servers never split a revision, so no event is duplicated or lost.
+ *
+ * `last_revision` only grows, and only past revisions whose events a reader has taken. A response
+ * without events advances it too, if it shows that there are none up to its revision.
+ *
+ * The server ends a watch with a message, and not with a gRPC status. So rpc/retry.c never sees
+ * that, and this file handles a rejected token itself.
  */
-#include "client/lib/api/stream.h"
+#include "client/lib/api/watch.h"
 
 #include <string.h>
 
+#include "client/lib/core/caller.h"
+#include "client/lib/rpc/auth.h"
 #include "proto/watch.pb-c.h"
 
 struct watch {
@@ -35,6 +43,7 @@ static void request_events(struct strongroom_stream *stream, struct call *rpc)
 
 static void advance_to(struct watch *watch, int64_t revision)
 {
+    /* The revision is the server's, and the next request adds 1 to it. */
     if (revision > watch->last_revision && revision < INT64_MAX) {
         watch->last_revision = revision;
     }
@@ -49,8 +58,8 @@ static bool has_cancel_reason(const Etcdserverpb__WatchResponse *response, enum 
 /* If such a token is invalid, the next RPC has a renewed one, or is rejected with the reason. */
 static bool has_identity_token(const struct strongroom_stream *stream)
 {
-    return token_has_source(stream->client) ||
-           client_end_user_token(stream->client, stream->caller) != NULL;
+    return auth_has_token_source(stream->client) ||
+           caller_end_user_token(stream->client, stream->caller) != NULL;
 }
 
 static void handle_cancel(struct watch *watch, const Etcdserverpb__WatchResponse *response)
@@ -68,11 +77,13 @@ static void handle_cancel(struct watch *watch, const Etcdserverpb__WatchResponse
     /* etcd 3.4 also reports an expired token as "permission denied". */
     bool may_need_token = has_old_token || (code != STRONGROOM_REJECTED && !watch->has_retried);
     if (response->compact_revision != 0) {
+        /* Resuming would skip events, so only the application can recover. */
         stream->end_revision = response->compact_revision;
         stream_end(stream, STRONGROOM_COMPACTED,
                    "a compaction removed events that the watch had not received");
-    } else if ((may_need_token && login_refresh(stream->client, stream->login)) ||
+    } else if ((may_need_token && auth_request_login(stream->client, stream->login)) ||
                (has_old_token && has_identity_token(stream) && !watch->has_retried)) {
+        /* The next RPC waits for the new token. The flag keeps a real denial from looping. */
         watch->has_retried = true;
         stream_restart(stream);
     } else {
@@ -118,6 +129,8 @@ static bool on_watch_response(struct strongroom_stream *stream, struct call *rea
         return deliver_events(watch, reader, response);
     }
     watch->has_retried = false;
+    /* The confirmation has the node's current revision, but earlier events may still follow. It is
+     * the starting point only for a watch that has none. */
     if (!response->created || watch->last_revision < 0) {
         advance_to(watch, kv_revision(reader, response->header));
     }
@@ -134,8 +147,8 @@ static bool watch_should_resume(struct strongroom_stream *stream, const struct c
     return call_is_ok(rpc) || rpc->is_broken;
 }
 
-struct strongroom_stream *watch_new(struct call *call, struct strongroom_bytes key,
-                                    const struct strongroom_options *options)
+static struct strongroom_stream *watch_new(struct call *call, struct strongroom_bytes key,
+                                           const struct strongroom_options *options)
 {
     static const struct stream_kind kind = {sizeof(struct watch), request_events, on_watch_response,
                                             watch_should_resume};
@@ -155,4 +168,12 @@ struct strongroom_stream *watch_after(struct call *call, struct strongroom_bytes
     return watch_new(call, key,
                      &(struct strongroom_options){.flags = flags,
                                                   .revision = revision + (revision < INT64_MAX)});
+}
+
+enum strongroom_code strongroom_watch(struct strongroom *client, struct strongroom_bytes key,
+                                      struct strongroom_stream **ret_stream,
+                                      const struct strongroom_options *options,
+                                      const struct strongroom_result **ret)
+{
+    return stream_open(client, watch_new, key, ret_stream, options, ret);
 }

@@ -1,9 +1,14 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
  * Parses endpoint addresses. They have no user, path, or query, so this is not a full URL parser.
+ *
+ * Addresses come from the configuration and from the member lists of servers, so the text is
+ * untrusted. The URL is rebuilt from its parts, because endpoints are compared by it: "a" and
+ * "https://a:2379/" must not get two connections.
  */
 #include "client/lib/net/address.h"
 
+#include <stdint.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -20,7 +25,8 @@ static bool skip(char **at, const char *word)
 
 bool address_parse(const char *text, size_t size, struct address *ret)
 {
-    char copy[CALL_URL_BYTES] = {0};
+    char copy[ADDRESS_URL_BYTES] = {0};
+    /* The text need not end with a NUL, and the functions below need one. */
     if (size >= sizeof(copy)) {
         return false;
     }
@@ -38,6 +44,7 @@ bool address_parse(const char *text, size_t size, struct address *ret)
     }
     unsigned long port = 2379;
     if (skip(&at, ":")) {
+        /* strtoul alone would also accept a sign or white space. */
         port = strspn(at, DIGITS) == 0 ? 0 : strtoul(at, &at, 10);
     }
     if (port == 0 || port > UINT16_MAX || at[strspn(at, "/")] != 0) {

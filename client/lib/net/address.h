@@ -5,11 +5,14 @@
 #ifndef SR_CLIENT_LIB_NET_ADDRESS_H
 #define SR_CLIENT_LIB_NET_ADDRESS_H
 
-#include "client/lib/call.h"
+#include <stdbool.h>
+#include <stddef.h>
+
+#define ADDRESS_URL_BYTES 280
 
 struct address {
-    char url[CALL_URL_BYTES]; /* always with scheme and port */
-    char host[256];           /* without brackets */
+    char url[ADDRESS_URL_BYTES]; /* always with scheme and port */
+    char host[256];              /* without brackets */
     char port[6];
     bool is_plain; /* http:// */
 };

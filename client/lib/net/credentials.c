@@ -1,7 +1,16 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Builds the TLS context from PEM files. If they are inconsistent, as during a replacement, the
- * previous context stays in use.
+ * Builds the TLS context from PEM files. Certificates are renewed while an application runs, so the
+ * files are read again before each connection:
+ *
+ * 1. The thread of a lookup reads them (pem_files_read), without the mutex and without OpenSSL.
+ * 2. The loop compares them with those of the current context, and rebuilds it if they differ.
+ *
+ * If they are inconsistent, as during a replacement, the previous context stays in use. Open
+ * connections keep the context with which they began.
+ *
+ * OpenSSL's error queue belongs to the thread, which may be the application's. So errors are
+ * removed from it once they are read.
  */
 #include "client/lib/net/credentials.h"
 
@@ -25,6 +34,7 @@ static int read_pem(const char *field, const char *path, struct sr_buf *out, str
             status = sr_err_set(err, SR_LIMIT, "out of memory");
             break;
         }
+        /* A file that could not be opened takes the path of a failed read. */
         got = fd < 0 ? -1 : read(fd, out->data + out->size, out->capacity - out->size);
         out->size += got > 0 ? (size_t)got : 0;
         if (got < 0) {
@@ -80,6 +90,8 @@ static bool use_pem(SSL_CTX *context, size_t which, BIO *pem)
     for (size_t count = 0;; count++) {
         X509 *certificate = PEM_read_bio_X509(pem, NULL, NULL, passphrase);
         if (certificate == NULL) {
+            /* OpenSSL reports the end of the file as this error. Any other means a corrupt
+             * certificate, which must not silently shorten the chain or the CAs. */
             return count > 0 && ERR_GET_REASON(ERR_peek_last_error()) == PEM_R_NO_START_LINE;
         }
         long used = which == PEM_CA
@@ -119,6 +131,8 @@ static int fill_context(const struct credentials *credentials, SSL_CTX *context,
     SSL_CTX_set_options(context, SSL_OP_NO_RENEGOTIATION);
     SSL_CTX_set_mode(context, SSL_MODE_ENABLE_PARTIAL_WRITE | SSL_MODE_ACCEPT_MOVING_WRITE_BUFFER);
     SSL_CTX_set_read_ahead(context, 1);
+    /* The system's CAs are loaded only once, because that reads files, and later contexts are built
+     * in the loop. */
     if (credentials->paths.of[PEM_CA][0] == 0 && credentials->context != NULL) {
         SSL_CTX_set1_cert_store(context, SSL_CTX_get_cert_store(credentials->context));
     } else if (credentials->paths.of[PEM_CA][0] == 0) {
@@ -168,6 +182,7 @@ int credentials_update(struct credentials *credentials, struct pem_files *files,
         is_same &= sr_bytes_equal((struct sr_bytes){before.of[i].data, before.of[i].size},
                                   (struct sr_bytes){files->of[i].data, files->of[i].size});
     }
+    /* This is the usual case, and parsing the files would hold the mutex for nothing. */
     if (is_same) {
         return SR_OK;
     }
@@ -182,6 +197,7 @@ int credentials_update(struct credentials *credentials, struct pem_files *files,
     credentials->subject_hash = ours == NULL ? 0 : hash_identity(ours);
     credentials->context = context;
     credentials->files = *files;
+    /* The caller closes @files, and so wipes the previous key. */
     *files = before;
     return SR_OK;
 }

@@ -1,7 +1,12 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Runs a lookup on a detached thread. The thread and the endpoint each hold a reference. The thread
- * must not use OpenSSL, which may already be cleaned up when the process exits.
+ * Runs a lookup on a detached thread, because getaddrinfo can neither be polled nor canceled.
+ *
+ * Invariants:
+ * 1. The thread and the endpoint each hold a reference, so closing a client never waits for a name
+ *    server. The thread has copies of its inputs, and never touches the client.
+ * 2. The results belong to the thread until it sets `is_done`, and it signals `fd` only after that.
+ * 3. The thread does not use OpenSSL, which may already be cleaned up when the process exits.
  */
 #include "client/lib/net/lookup.h"
 
@@ -9,12 +14,15 @@
 #include <sys/eventfd.h>
 #include <unistd.h>
 
+#include "base/alloc.h"
+#include "base/check.h"
 #include "base/thread.h"
-#include "client/lib/loop.h"
 
 void lookup_release(struct lookup *lookup)
 {
-    if (atomic_fetch_sub(&lookup->references, 1) > 1) {
+    int references = atomic_fetch_sub(&lookup->references, 1);
+    sr_check(references > 0);
+    if (references > 1) {
         return;
     }
     if (lookup->found != NULL) {
@@ -57,6 +65,7 @@ struct lookup *lookup_start(const struct address *address, const struct pem_path
     pthread_t thread;
     int error = sr_thread_start(&thread, "sr-lookup", run_lookup, lookup);
     if (error != 0) {
+        /* There is no thread to release the second one. */
         lookup->references = 1;
         lookup_release(lookup);
         errno = error;

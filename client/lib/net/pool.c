@@ -1,13 +1,17 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Keeps a free list for each multiple of 64 bytes. Blocks are wiped before they return to malloc,
- * because tokens and passwords pass through nghttp2.
+ * Keeps a free list for each multiple of 64 bytes. A header before each block has its size, because
+ * nghttp2 does not pass that when it frees one.
+ *
+ * Blocks are wiped before they return to malloc, because tokens and passwords pass through nghttp2.
+ * A pool belongs to one connection, and has no lock of its own.
  */
 #include "client/lib/net/pool.h"
 
 #include <string.h>
 
 #include "base/alloc.h"
+#include "base/check.h"
 
 #define STEP_BYTES 64
 #ifdef __SANITIZE_ADDRESS__
@@ -27,6 +31,7 @@ static void *pool_malloc(size_t size, void *arg)
     size_t class = (size + STEP_BYTES - 1) / STEP_BYTES;
     struct pool_block *block = class < POOL_CLASSES ? pool->unused[class] : NULL;
     if (block != NULL) {
+        sr_check(block->size == class * STEP_BYTES && pool->unused_bytes >= block->size);
         pool->unused[class] = block->next;
         pool->unused_bytes -= block->size;
         return block + 1;
@@ -52,6 +57,7 @@ static void pool_free(void *memory, void *arg)
         return;
     }
     struct pool_block *block = (struct pool_block *)memory - 1;
+    sr_check(block->size % STEP_BYTES == 0);
     size_t class = block->size / STEP_BYTES;
     if (class >= POOL_CLASSES || pool->unused_bytes + block->size > UNUSED_BYTES_MAX) {
         free_block(block);

@@ -2,6 +2,10 @@
  *
  * Implements the socket and TLS layer. It uses a custom BIO that calls send, because OpenSSL's
  * socket BIO calls write, which would raise SIGPIPE in the application.
+ *
+ * Any of the application's threads may run this code, one at a time, under the client's mutex. So
+ * it never blocks, and cannot assume that OpenSSL's error queue for the thread is empty. Each
+ * transport has its own BIO_METHOD, because the library has no global state.
  */
 #include "client/lib/net/transport.h"
 
@@ -12,11 +16,17 @@
 #include <poll.h>
 #include <unistd.h>
 
+#include "base/check.h"
+
 int transport_connect(struct transport *transport, const struct addrinfo *address,
                       struct sr_err *err)
 {
+    sr_check(transport->fd < 0 && transport->ssl == NULL);
     int fd = socket(address->ai_family, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
     *transport = (struct transport){.fd = fd, .is_blocked = true};
+    /* Frames are already batched, so Nagle's algorithm would only delay them. With a linger time of
+     * 0, close discards unsent data. Otherwise the kernel could deliver a request long after the
+     * client has given up on it. */
     if (fd < 0 || setsockopt(fd, IPPROTO_TCP, TCP_NODELAY, &(int){1}, sizeof(int)) != 0 ||
         setsockopt(fd, SOL_SOCKET, SO_LINGER, &(struct linger){.l_onoff = 1},
                    sizeof(struct linger)) != 0 ||
@@ -28,6 +38,8 @@ int transport_connect(struct transport *transport, const struct addrinfo *addres
 
 int transport_is_connected(struct transport *transport, struct sr_err *err)
 {
+    sr_check(transport->fd >= 0);
+    /* The event may be stale, and SO_ERROR is also 0 while the connection is still being made. */
     if (poll(&(struct pollfd){.fd = transport->fd, .events = POLLOUT}, 1, 0) != 1) {
         return SR_AGAIN;
     }
@@ -45,6 +57,7 @@ static int socket_status(struct transport *transport, ssize_t transferred, size_
     if (transferred > 0 || (transferred < 0 && errno == EAGAIN)) {
         return transferred > 0 ? SR_OK : SR_AGAIN;
     }
+    /* The end of the stream has no errno, and must not hide that of an earlier write. */
     transport->error = transferred < 0 ? errno : transport->error;
     return SR_IO;
 }
@@ -83,6 +96,7 @@ static long bio_control(BIO *bio, int command, long number, void *pointer)
     (void)bio;
     (void)number;
     (void)pointer;
+    /* OpenSSL flushes during the handshake, and fails if that does. Nothing is buffered here. */
     return command == BIO_CTRL_FLUSH;
 }
 
@@ -109,6 +123,7 @@ static bool start_tls(struct transport *transport, SSL_CTX *context, const char 
     X509_VERIFY_PARAM *verify = SSL_get0_param(ssl);
     X509_VERIFY_PARAM_set_hostflags(verify, X509_CHECK_FLAG_NEVER_CHECK_SUBJECT |
                                                 X509_CHECK_FLAG_NO_PARTIAL_WILDCARDS);
+    /* The first call fails unless @host is an IP address, which SNI must not carry (RFC 6066). */
     return X509_VERIFY_PARAM_set1_ip_asc(verify, host) == 1 ||
            (X509_VERIFY_PARAM_set1_host(verify, host, 0) == 1 &&
             SSL_set_tlsext_host_name(ssl, (char *)(uintptr_t)host) == 1);
@@ -143,6 +158,7 @@ static int tls_status(const struct transport *transport, int returned, struct sr
         return SR_AGAIN;
     }
     const char *reason = tls_reason("failed");
+    /* OpenSSL's own reason is only "certificate verify failed", which does not name the cause. */
     long verify_result = SSL_get_verify_result(transport->ssl);
     if (verify_result != X509_V_OK) {
         return sr_err_set(err, SR_IO, "TLS: the node's certificate: %s",
@@ -155,6 +171,7 @@ static int tls_status(const struct transport *transport, int returned, struct sr
 int transport_handshake(struct transport *transport, SSL_CTX *context, const char *host,
                         struct sr_err *err)
 {
+    sr_check(transport->fd >= 0);
     if (transport->ssl == NULL && !start_tls(transport, context, host)) {
         return sr_err_set(err, SR_IO, "TLS: %s", tls_reason("out of memory"));
     }
@@ -163,6 +180,7 @@ int transport_handshake(struct transport *transport, SSL_CTX *context, const cha
 
 int transport_read(struct transport *transport, void *data, size_t *size, struct sr_err *err)
 {
+    sr_check(transport->fd >= 0 && *size > 0);
     if (transport->ssl == NULL) {
         return explain_socket(
             transport, socket_status(transport, recv(transport->fd, data, *size, 0), size), err);
@@ -172,6 +190,7 @@ int transport_read(struct transport *transport, void *data, size_t *size, struct
 
 int transport_write(struct transport *transport, const void *data, size_t *size, struct sr_err *err)
 {
+    sr_check(transport->fd >= 0 && *size > 0);
     if (transport->ssl == NULL) {
         return explain_socket(transport, socket_write(transport, data, *size, size), err);
     }

@@ -1,7 +1,11 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Runs a token source. The thread and the client each hold a reference, and the thread never
- * touches the client. No error quotes the content of the file.
+ * Runs a token source, once, on a thread of its own.
+ *
+ * Invariants:
+ * 1. The thread and the client each hold a reference, and the thread never touches the client.
+ * 2. The last byte of `token` is never written, so the text ends even if the source ignores that.
+ * 3. No error quotes the content of the file, and the memory is wiped before it is freed.
  */
 #include "client/lib/token/fetch.h"
 
@@ -11,12 +15,15 @@
 #include <unistd.h>
 
 #include "base/alloc.h"
+#include "base/check.h"
 #include "base/thread.h"
 #include "client/lib/token/text.h"
 
 static void release(struct token_fetch *fetch)
 {
-    if (atomic_fetch_sub(&fetch->references, 1) == 1) {
+    int references = atomic_fetch_sub(&fetch->references, 1);
+    sr_check(references > 0);
+    if (references == 1) {
         explicit_bzero(fetch, sizeof(*fetch));
         sr_free(fetch);
     }
@@ -29,6 +36,8 @@ static int read_file(struct token_fetch *fetch, struct sr_err *err)
     if (fd < 0) {
         return sr_err_set(err, SR_IO, "open the token file: %m");
     }
+    /* A full buffer ends the loop too. It is larger than a valid token, so a token that was cut off
+     * is rejected as too long. */
     ssize_t got = 1;
     for (size_t size = 0; got > 0; size += got > 0 ? (size_t)got : 0) {
         got = read(fd, fetch->token + size, sizeof(fetch->token) - 1 - size);
@@ -43,6 +52,7 @@ static int call_provider(struct token_fetch *fetch, struct sr_err *err)
     const char *rejected = fetch->rejected[0] != 0 ? fetch->rejected : NULL;
     if (!fetch->source.provider(fetch->source.arg, rejected, fetch->token,
                                 sizeof(fetch->token) - 1)) {
+        /* A provider that fails leaves its message in place of the token. */
         return sr_err_set(err, SR_IO, "%.300s", fetch->token);
     }
     return SR_OK;
@@ -69,6 +79,7 @@ static void *run_fetch(void *arg)
 
 struct token_fetch *token_fetch_start(const struct token_source *source, const char *rejected)
 {
+    sr_check(source->provider != NULL || source->file[0] != 0);
     struct token_fetch *fetch = sr_try_zalloc(sizeof(*fetch));
     if (fetch == NULL) {
         return NULL;
@@ -77,6 +88,7 @@ struct token_fetch *token_fetch_start(const struct token_source *source, const c
     fetch->source = *source;
     snprintf(fetch->rejected, sizeof(fetch->rejected), "%s", rejected);
     if (sr_thread_start(&fetch->thread, "sr-token", run_fetch, fetch) != 0) {
+        /* There is no thread to release the second one. */
         fetch->references = 1;
         release(fetch);
         return NULL;

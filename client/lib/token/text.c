@@ -50,6 +50,7 @@ static uint64_t find_expiry_seconds(const char *at)
     while (*at != 0) {
         bool is_name = depth == 1 && strncmp(at, name, strlen(name)) == 0;
         depth += (*at == '{') - (*at == '}');
+        /* Strings are skipped whole, so that a brace or a name inside one does not count. */
         at = *at == '"' ? skip_string(at) : at + 1;
         at += strspn(at, WHITE_SPACE);
         if (is_name && *at == ':') {
@@ -62,6 +63,7 @@ static uint64_t find_expiry_seconds(const char *at)
 uint64_t token_text_expiry_ms(const char *token)
 {
     const char *dot = strchr(token, '.');
+    /* A token need not be a JWT, which is header.payload.signature. */
     if (dot == NULL) {
         return 0;
     }

@@ -227,7 +227,7 @@ static bool record(struct sr_api *api, struct sr_call *call, const ProtobufCMess
         return false;
     }
     /* The reserve of a full disk is for the administrative calls that free space. */
-    if (!(is_read ? api_accepts_puts(api) : api_audit_has_space(api, call))) {
+    if (!(is_read ? api_accepts_audited_reads(api) : api_audit_has_space(api, call))) {
         sr_call_fail_api(call, SR_API_NO_SPACE);
         return false;
     }

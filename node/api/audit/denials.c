@@ -82,7 +82,8 @@ static bool charge_entry(struct sr_api *api, const struct sr_call *call, const c
 
 bool api_audit_has_space(struct sr_api *api, const struct sr_call *call)
 {
-    return !api_audit_is_on(api) || api_accepts_puts(api) || api_is_named_admin(api, call) ||
+    return !api_audit_is_on(api) || api_accepts_audited_reads(api) ||
+           api_is_named_admin(api, call) ||
            (api->env->policy->cluster.administrators_count == 0 &&
             api_permits_root(api, call) == SR_API_NONE) ||
            charge_entry(api, call, "space");
@@ -92,7 +93,7 @@ static bool can_record(const struct sr_api *api)
 {
     struct sr_consensus_info info;
     sr_consensus_info(api->env->consensus, &info);
-    return info.leader != 0 && api_accepts_puts(api);
+    return info.leader != 0 && api_accepts_audited_reads(api);
 }
 
 /* A text that is cut gets its closing quote, or it would swallow the details that follow it. */

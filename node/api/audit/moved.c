@@ -59,10 +59,14 @@ struct hung_reader {
     uint64_t since_ms;     /* monotonic */
 };
 
-/* Only the loop uses this. */
+/* The loop and its read threads use this. */
 struct api_moved {
     struct sr_moved_source source;
-    struct sr_api *api;
+    struct sr_store *store;
+    struct sr_mailbox *mailbox;
+    pthread_mutex_t mutex; /* for the rest; take it before that of a reader */
+    uint64_t cluster_id;
+    const struct sr_config_backup *config;
     struct reader *reader; /* NULL until a step needs it */
     struct hung_reader hung[SR_BACKUP_TARGETS_MAX];
 };
@@ -163,7 +167,7 @@ static void *run_thread(void *arg)
     return NULL;
 }
 
-/* ---- The loop ---- */
+/* ---- The loop and its read threads ---- */
 
 static struct reader *reader_start(struct sr_mailbox *mailbox)
 {
@@ -262,7 +266,6 @@ static void take_step(struct sr_moved_source *source, const struct sr_audit_step
                       struct sr_audit_step *ret)
 {
     struct api_moved *moved = sr_container(source, struct api_moved, source);
-    const struct sr_api_env *env = moved->api->env;
     Strongroom__V1__AuditReadRequest message = STRONGROOM__V1__AUDIT_READ_REQUEST__INIT;
     message.after = request->position;
     message.until = request->until;
@@ -271,9 +274,10 @@ static void take_step(struct sr_moved_source *source, const struct sr_audit_step
     SR_AUTO(sr_buf_wipe) struct sr_buf packed = {0};
     sr_message_append(&packed, &message.base);
 
+    pthread_mutex_lock(&moved->mutex);
     replace_if_hung(moved);
     if (moved->reader == NULL) {
-        moved->reader = reader_start(moved->api->mailbox);
+        moved->reader = reader_start(moved->mailbox);
     }
     struct reader *reader = moved->reader;
     ret->result = SR_AUDIT_STEP_IN_PROGRESS;
@@ -287,12 +291,13 @@ static void take_step(struct sr_moved_source *source, const struct sr_audit_step
                             .phase_ms = sr_clock_monotonic_ms(),
                             .direction = request->direction,
                             .request = SR_TAKE(packed),
-                            .config = env->config->backup};
-        sr_moved_state_get(env->store, env->cluster_id, &job->state);
+                            .config = moved->config};
+        sr_moved_state_get(moved->store, moved->cluster_id, &job->state);
         job->state.hung_targets = find_hung_targets(moved, job->config);
         sr_worker_wake(&reader->worker);
     }
     pthread_mutex_unlock(&reader->mutex);
+    pthread_mutex_unlock(&moved->mutex);
 }
 
 struct sr_moved_source *api_moved_source(struct sr_api *api)
@@ -304,16 +309,27 @@ struct sr_moved_source *api_moved_source(struct sr_api *api)
     if (audit->moved == NULL) {
         audit->moved = sr_zalloc(sizeof(*audit->moved));
         audit->moved->source.step = take_step;
-        audit->moved->api = api;
+        audit->moved->store = api->env->store;
+        audit->moved->mailbox = api->mailbox;
+        pthread_mutex_init(&audit->moved->mutex, NULL);
     }
+    pthread_mutex_lock(&audit->moved->mutex);
+    audit->moved->cluster_id = api->env->cluster_id;
+    audit->moved->config = api->env->config->backup;
+    pthread_mutex_unlock(&audit->moved->mutex);
     return &audit->moved->source;
 }
 
 void api_moved_wake(struct sr_api *api)
 {
     struct api_moved *moved = api_audit(api)->moved;
-    if (moved != NULL && moved->reader != NULL &&
-        atomic_exchange(&moved->reader->has_results, false)) {
+    if (moved == NULL) {
+        return;
+    }
+    pthread_mutex_lock(&moved->mutex);
+    bool has_results = moved->reader != NULL && atomic_exchange(&moved->reader->has_results, false);
+    pthread_mutex_unlock(&moved->mutex);
+    if (has_results) {
         api_reads_resume(api);
     }
 }
@@ -321,12 +337,17 @@ void api_moved_wake(struct sr_api *api)
 void api_moved_join(struct sr_api *api)
 {
     SR_AUTO_PTR(sr_free) struct api_moved *moved = SR_TAKE(api_audit(api)->moved);
-    if (moved != NULL && moved->reader != NULL) {
+    if (moved == NULL) {
+        return;
+    }
+    /* The read threads have been joined, so this needs no lock. */
+    if (moved->reader != NULL) {
         reader_free(moved->reader, JOIN_MS);
     }
-    for (size_t i = 0; moved != NULL && i < SR_BACKUP_TARGETS_MAX; i++) {
+    for (size_t i = 0; i < SR_BACKUP_TARGETS_MAX; i++) {
         if (moved->hung[i].reader != NULL) {
             reader_free(moved->hung[i].reader, 0);
         }
     }
+    pthread_mutex_destroy(&moved->mutex);
 }

@@ -2,7 +2,8 @@
  *
  * Lets the reads of a client loop search the moved entries of the audit log. A target can take
  * seconds to respond, so a thread takes each step, and the read repeats its request until the
- * result is there. Everything here runs on the loop.
+ * result is there. The functions here run on the loop, but its read
+ * threads may use the source too.
  */
 #ifndef SR_NODE_API_AUDIT_MOVED_H
 #define SR_NODE_API_AUDIT_MOVED_H

@@ -1,12 +1,13 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
  * Serves Audit.Read, which returns one step of a search. The node selects blocks with its indexes,
- * and the client verifies and searches them. A step in the database completes at once. One among
- * the moved entries becomes a scheduled read, which waits for the thread that reads the targets.
+ * and the client verifies and searches them. A step runs on a read thread. One among the moved
+ * entries also waits for the thread that reads the targets.
  */
 #include "base/clock.h"
 #include "node/api/audit/audit.h"
 #include "node/api/audit/moved.h"
+#include "node/api/auth/auth.h"
 #include "proto/message.h"
 #include "proto/rejection.h"
 #include "storage/state/audit/audit_step.h"
@@ -16,7 +17,10 @@
 
 struct audit_read {
     uint64_t deadline_ms;
-    uint64_t after, last; /* the entries that the response covers */
+    uint64_t after, last;          /* the entries that the response covers */
+    struct sr_moved_source *moved; /* the loop's; may be NULL */
+    int status;                    /* of the step */
+    struct sr_err *err;            /* why that has failed; NULL: it has not */
     struct sr_buf body;
 };
 
@@ -41,6 +45,7 @@ static void pack_response(const struct sr_audit_step *step, struct sr_buf *out)
     gap.last_entry = step->position;
     gap.cause = sr_unconst(step->cause.text);
     gap.is_outage = step->is_outage;
+    gap.is_corrupt = !step->is_outage && step->cause.status == SR_CORRUPT;
     response.blocks = sr_binary_from(sr_buf_bytes(&step->blocks));
     response.in_progress = step->result == SR_AUDIT_STEP_IN_PROGRESS;
     response.gap = step->result == SR_AUDIT_STEP_UNREADABLE ? &gap : NULL;
@@ -49,16 +54,15 @@ static void pack_response(const struct sr_audit_step *step, struct sr_buf *out)
 
 /* SR_REJECTED: the entries have expired, or were moved and are not requested. SR_INVALID: the log
  * ends earlier. */
-static int take_step(struct sr_api *api, struct sr_view *view,
+static int take_step(struct sr_view *view, struct sr_moved_source *moved,
                      const Strongroom__V1__AuditReadRequest *message, struct sr_audit_step *ret,
                      struct sr_err *err)
 {
-    struct sr_store *store = api->env->store;
+    struct sr_store *store = sr_view_store(view);
     const struct sr_audit_step_request request = {.direction = SR_AUDIT_FORWARD_FOR_CLIENT,
                                                   .filters = {message->filters, message->n_filters},
                                                   .position = message->after,
                                                   .until = message->until};
-    struct sr_moved_source *moved = message->with_moved ? api_moved_source(api) : NULL;
     SR_TRY(sr_store_fail_if_corrupt(
         store, sr_audit_take_step(store, view, moved, &request, ret, err), err));
     if (ret->result == SR_AUDIT_STEP_EXPIRED ||
@@ -71,25 +75,31 @@ static int take_step(struct sr_api *api, struct sr_view *view,
     return SR_OK;
 }
 
-/* ---- Waiting for a target ---- */
+/* ---- The call ---- */
 
 static struct audit_read *read_of(struct api_pending *pending)
 {
     return API_PENDING_STATE(pending, struct audit_read);
 }
 
-static int continue_read(struct sr_api *api, struct api_pending *pending, struct sr_view *view,
-                         struct api_batch *batch)
+static int authorize_read(struct sr_api *api, struct api_pending *pending, struct sr_view *view,
+                          struct api_batch *batch)
+{
+    SR_TRY(api_authorize_admin_batch(api, pending, view, batch));
+    const Strongroom__V1__AuditReadRequest *request = batch->input;
+    read_of(pending)->moved = request->with_moved ? api_moved_source(api) : NULL;
+    return SR_OK;
+}
+
+static int step_read(struct api_pending *pending, struct sr_view *view, struct api_batch *batch)
 {
     struct audit_read *read = read_of(pending);
-    const Strongroom__V1__AuditReadRequest *request =
-        (const void *)api_unpack_request(api, pending->call);
     SR_AUTO(sr_audit_step_close) struct sr_audit_step step = {0};
-    int status = request != NULL ? take_step(api, view, request, &step, &batch->err) : SR_LIMIT;
-    sr_arena_reset(&api->arena);
-    if (status != SR_OK) {
-        return sr_reject(&batch->err,
-                         status == SR_REJECTED ? SR_API_AUDIT_PRUNED : SR_API_READ_FAILED);
+    read->status = take_step(view, read->moved, batch->input, &step, &batch->err);
+    if (read->status != SR_OK) { /* this method has errors of its own, which finish_read sends */
+        read->err = sr_alloc(sizeof(*read->err));
+        *read->err = batch->err;
+        return SR_OK;
     }
     batch->is_waiting =
         step.result == SR_AUDIT_STEP_IN_PROGRESS && sr_clock_monotonic_ms() < read->deadline_ms;
@@ -105,6 +115,12 @@ static int continue_read(struct sr_api *api, struct api_pending *pending, struct
 static void finish_read(struct sr_api *api, struct api_pending *pending, uint64_t term)
 {
     struct audit_read *read = read_of(pending);
+    if (read->err != NULL) {
+        SR_AUTO_PTR(sr_free) struct sr_err *err = SR_TAKE(read->err);
+        int status = read->status;
+        api_audit_fail_read(api_pending_drop(api, pending), status, err);
+        return;
+    }
     SR_AUTO(sr_buf_wipe) struct sr_buf body = SR_TAKE(read->body);
     api_audit_note_read(api, pending->call, read->after, read->last);
     api_reply_with(api, api_pending_drop(api, pending), sr_store_revision(api->env->store), term,
@@ -114,57 +130,27 @@ static void finish_read(struct sr_api *api, struct api_pending *pending, uint64_
 static void reset_read(struct api_pending *pending)
 {
     sr_buf_wipe(&read_of(pending)->body);
-}
-
-static void wait_for_target(struct sr_api *api, struct sr_call *call, uint64_t after)
-{
-    static const struct api_pending_ops ops = {.source = API_FROM_CLUSTER,
-                                               .read = continue_read,
-                                               .finish = finish_read,
-                                               .reset = reset_read};
-    struct api_pending *pending = api_suspend(api, call, &ops);
-    if (pending != NULL) {
-        *read_of(pending) = (struct audit_read){
-            .deadline_ms = sr_clock_monotonic_ms() + API_MOVED_WAIT_MS, .after = after};
-        api_schedule_read(api, pending);
-    }
-}
-
-/* ---- The call ---- */
-
-static int read_now(struct sr_api *api, struct sr_call *call,
-                    const Strongroom__V1__AuditReadRequest *request, struct sr_audit_step *ret,
-                    struct sr_err *err)
-{
-    SR_AUTO_PTR(sr_view_close) struct sr_view *view = NULL;
-    SR_TRY(sr_view_open(api->env->store, &view, err));
-    SR_TRY(take_step(api, view, request, ret, err));
-    return sr_call_reserve(call, ret->blocks.size)
-               ? SR_OK
-               : sr_err_set(err, SR_LIMIT, "too many responses are waiting to be sent");
+    sr_free(SR_TAKE(read_of(pending)->err));
 }
 
 void api_audit_read(struct sr_api *api, struct sr_call *call, ProtobufCMessage *message)
 {
+    static const struct api_pending_ops ops = {.source = API_FROM_CLUSTER,
+                                               .read = authorize_read,
+                                               .step = step_read,
+                                               .finish = finish_read,
+                                               .reset = reset_read};
     const Strongroom__V1__AuditReadRequest *request = (const void *)message;
-    SR_AUTO(sr_audit_step_close) struct sr_audit_step step = {0};
-    struct sr_err err = {0};
     if (request->n_filters > SR_AUDIT_FILTERS_MAX ||
         protobuf_c_message_get_packed_size(message) > REQUEST_BYTES_MAX) {
         sr_call_fail_api(call, SR_API_REQUEST_TOO_LARGE);
         return;
     }
-    int status = read_now(api, call, request, &step, &err);
-    if (status != SR_OK) {
-        api_audit_fail_read(call, status, &err);
-    } else if (step.result == SR_AUDIT_STEP_IN_PROGRESS) {
-        wait_for_target(api, call, request->after);
-    } else {
-        SR_AUTO(sr_buf_wipe) struct sr_buf body = {0};
-        struct sr_consensus_info info;
-        sr_consensus_info(api->env->consensus, &info);
-        pack_response(&step, &body);
-        api_audit_note_read(api, call, request->after, step.position);
-        api_reply_with(api, call, sr_store_revision(api->env->store), info.term, &body);
+    struct api_pending *pending = api_suspend(api, call, &ops);
+    if (pending != NULL) {
+        *read_of(pending) = (struct audit_read){
+            .deadline_ms = sr_clock_monotonic_ms() + API_MOVED_WAIT_MS, .after = request->after};
+        pending->read_size = API_READ_BULK;
+        api_schedule_read(api, pending);
     }
 }

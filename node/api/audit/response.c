@@ -279,7 +279,7 @@ static enum sr_api_error propose(struct api_audited_response *response)
     struct sr_api *api = response->api;
     struct sr_call *call = response->call;
     /* A unary call was checked when it was admitted, but a stream can last for days. */
-    if (!response->is_finished && !api_accepts_puts(api)) {
+    if (!response->is_finished && !api_accepts_audited_reads(api)) {
         return SR_API_NO_SPACE;
     }
     if (!response->is_finished && api_exceeds(call->identity, SR_RESOURCE_AUDIT)) {

@@ -21,6 +21,7 @@
 #include "node/api/auth/auth.h"
 #include "node/api/auth/console.h"
 #include "node/api/auth/restrictions.h"
+#include "node/api/core/query.h"
 #include "node/api/core/request_id.h"
 #include "node/cluster/join_token.h"
 #include "proto/access_change.h"
@@ -332,6 +333,27 @@ int api_authorize_batch(struct sr_api *api, struct api_pending *pending, struct 
                                       : api_permits_request(api, pending->call, request));
 }
 
+struct sr_access *api_lend_access(struct sr_api *api, Strongroom__Caller *caller,
+                                  struct api_batch *batch)
+{
+    if (batch->access == NULL) {
+        return api_access(api);
+    }
+    if (*batch->access == NULL) {
+        *batch->access = sr_access_new();
+    }
+    sr_access_refresh(*batch->access, api->env->store);
+    SR_AUTO(sr_buf_wipe) struct sr_buf packed = {0};
+    sr_message_append(&packed, &caller->base);
+    const Strongroom__Caller *copy = (const void *)sr_message_unpack(
+        &strongroom__caller__descriptor, batch->arena, packed.data, packed.size, NULL);
+    if (copy == NULL) {
+        return NULL;
+    }
+    *caller = *copy;
+    return *batch->access;
+}
+
 enum sr_api_error api_reidentify(struct sr_api *api, const struct sr_call *call)
 {
     Strongroom__Caller caller;
@@ -489,6 +511,28 @@ enum sr_api_error api_reauthorize(struct sr_api *api, const struct sr_call *call
 {
     api_access_refresh(api);
     return is_administrator(api, call) ? authorize_admin(api, call) : SR_API_NOT_ADMINISTRATOR;
+}
+
+int api_authorize_admin_batch(struct sr_api *api, struct api_pending *pending, struct sr_view *view,
+                              struct api_batch *batch)
+{
+    (void)view;
+    const struct sr_call *call = pending->call;
+    const ProtobufCMessage *request = api_unpack_request_into(batch->arena, call);
+    batch->input = request;
+    if (request == NULL) {
+        return sr_reject(&batch->err, SR_API_TOO_MANY_REQUESTS);
+    }
+    /* The permissions may have been revoked while the call waited. */
+    api_access_refresh(api);
+    if (api_is_query(call)) {
+        return SR_OK;
+    }
+    unsigned flags = api->methods[sr_method_find(call->path)->id]->flags;
+    SR_TRY(sr_reject(&batch->err, api_reidentify(api, call)));
+    return api_may_administer(api, call, request, flags)
+               ? SR_OK
+               : sr_reject(&batch->err, SR_API_NOT_ADMINISTRATOR);
 }
 
 /* Whether a call that has passed its check may proceed only if the permissions are current. */

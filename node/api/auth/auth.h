@@ -94,6 +94,14 @@ enum sr_api_error api_permits_request(struct sr_api *api, const struct sr_call *
 /* An api_pending_ops.read that does so. It sets batch->input to the request. */
 int api_authorize_batch(struct sr_api *api, struct api_pending *pending, struct sr_view *view,
                         struct api_batch *batch);
+/* The same for an ADMIN_ONLY method, which a query may call too (node/api/core/query.h). */
+int api_authorize_admin_batch(struct sr_api *api, struct api_pending *pending, struct sr_view *view,
+                              struct api_batch *batch);
+/* Returns the permissions for the step of @batch, or NULL if there is no memory. The loop can
+ * replace its own at any time, so a read thread gets a copy, and @caller then points into the
+ * batch's arena. */
+struct sr_access *api_lend_access(struct sr_api *api, Strongroom__Caller *caller,
+                                  struct api_batch *batch);
 /* Checks again that the caller is a user or an administrator, after a read index. */
 enum sr_api_error api_reidentify(struct sr_api *api, const struct sr_call *call);
 enum sr_api_error api_permits_root(struct sr_api *api, const struct sr_call *call);

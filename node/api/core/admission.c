@@ -49,6 +49,14 @@ bool api_accepts_puts(const struct sr_api *api)
     return api_has_space(api->env) && (sr_store_alarms(api->env->store) & SR_ALARM_NO_PUTS) == 0;
 }
 
+bool api_accepts_audited_reads(const struct sr_api *api)
+{
+    struct sr_consensus_info info;
+    sr_consensus_info(api->env->consensus, &info);
+    return sr_store_has_space_for_reads(api->env->store) && !info.log_full &&
+           (sr_store_alarms(api->env->store) & SR_ALARM_NO_AUDITED_READS) == 0;
+}
+
 bool api_has_leader(const struct sr_api *api)
 {
     struct sr_consensus_info info;

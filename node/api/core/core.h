@@ -163,10 +163,9 @@ enum api_source {
 
 /* How many pages of the database a read can touch. That decides where it runs (read_threads.h). */
 enum api_read_size {
-    API_READ_GET,     /* those of one record */
-    API_READ_SCAN,    /* usually few, as in a list or a lookup */
-    API_READ_BULK,    /* many, as in a page of an export */
-    API_READ_ON_LOOP, /* any number, but it needs the state of the loop */
+    API_READ_GET,  /* those of one record */
+    API_READ_SCAN, /* usually few, as in a list or a lookup */
+    API_READ_BULK, /* many, as in a page of an export */
 };
 
 /* One batch of a read. */
@@ -181,7 +180,6 @@ struct api_batch {
     /* The outcome. */
     size_t held_bytes; /* of the response so far */
     bool is_waiting;   /* with SR_AGAIN: continue after api_reads_resume, or at the next tick */
-    bool needs_loop;   /* with SR_AGAIN: the further batches are API_READ_ON_LOOP */
     struct sr_err err; /* why the read has failed, or is rejected (proto/rejection.h) */
 };
 
@@ -190,19 +188,20 @@ struct api_pending_ops {
     enum api_source source;
     enum sr_api_error timeout_error; /* default: SR_API_TIMED_OUT */
     bool handles_errors;             /* otherwise a result with an error fails the call */
+    /* A read of one batch that must never queue behind its identity's long reads, which can take
+     * minutes. It still waits while that identity has used too much time. */
+    bool is_urgent;
     /* Receives the result, at most once. The result is freed on return. If this is NULL, the call
      * is queued with api_schedule_read. */
     void (*resume)(struct sr_api *api, struct api_pending *pending, struct sr_result *result);
     void (*destroy)(struct api_pending *pending); /* optional: frees what the state holds */
 
-    /* Reads only. Authorizes one batch. Without `step`, it also reads that, and returns SR_AGAIN if
-     * there is more. */
+    /* Reads only. Authorizes one batch. */
     int (*read)(struct sr_api *api, struct api_pending *pending, struct sr_view *view,
                 struct api_batch *batch);
-    /* Optional: reads the batch after `read` has returned SR_OK; SR_AGAIN if there is more. It may
-     * run on a read thread, and the call may end meanwhile. So it may use only the state of
-     * @pending and its other arguments. The state then outlives the call until the step has
-     * returned. */
+    /* Reads the batch after `read` has returned SR_OK; SR_AGAIN if there is more. It may run on a
+     * read thread, and the call may end meanwhile. So it may use only the state of @pending and its
+     * other arguments. The state then outlives the call until the step has returned. */
     int (*step)(struct api_pending *pending, struct sr_view *view, struct api_batch *batch);
     /* Drops the pending call, and responds, after the last batch. */
     void (*finish)(struct sr_api *api, struct api_pending *pending, uint64_t term);
@@ -241,7 +240,7 @@ struct api_pending {
     /* For the hooks: it was proposed while authentication was disabled. If that is enabled before
      * the command is applied, a rejection for a missing user is retried. */
     bool is_anonymous;
-    /* Of the next batch of a read with ops->step. The service sets it; the default is SCAN. */
+    /* Of the next batch of a read. The service sets it; the default is SCAN. */
     enum api_read_size read_size;
     uint64_t tag;                          /* for the service */
     _Alignas(uint64_t) uint8_t state[272]; /* likewise; inline, so that a get allocates nothing */
@@ -280,11 +279,25 @@ void api_confirm_state(struct sr_api *api);
  * failed or was rejected (proto/rejection.h). Only a failure is logged. */
 void api_fail_read(struct sr_api *api, struct sr_call *call, const struct sr_err *err);
 /* Queues @pending for ops->read. It no longer times out, because the request timeout is meant for
- * consensus, and a large read can take longer. The call can also fail at once, so do not use
- * @pending afterward. */
-void api_schedule_read(struct sr_api *api, struct api_pending *pending);
+ * consensus, and a large read can take longer. False: the call has failed at once, and
+ * @pending must not be used. */
+bool api_schedule_read(struct sr_api *api, struct api_pending *pending);
 /* Continues the reads that wait for another thread (api_batch.is_waiting). */
 void api_reads_resume(struct sr_api *api);
+
+/* A large batch that serves several calls, as the history of a group of watchers does. Its service
+ * authorizes the result, and charges the time. */
+struct api_read_task {
+    void (*step)(struct api_read_task *task, struct sr_view *view); /* on a read thread */
+    bool is_done;    /* set on the loop, before the services are polled */
+    uint64_t cpu_ns; /* that the step has used */
+};
+/* Whether the loop has a read thread, or could start one now. Once true, it stays so. */
+bool api_has_read_thread(struct sr_api *api);
+/* Queues @task for such a thread. A loop has one task at a time. Keep it until it is done, or until
+ * the service is closed. */
+void api_schedule_task(struct sr_api *api, struct api_read_task *task);
+
 /* Requests another iteration of the event loop. Without it, queued work would wait for the next
  * message or tick. */
 void api_schedule_poll(struct sr_api *api);
@@ -330,10 +343,9 @@ struct api_stream_kind {
     void (*tick)(struct sr_api *api, struct api_stream *stream, uint64_t now_ns); /* about 10 Hz */
     void (*poll)(struct sr_api *api,
                  struct api_stream *stream); /* on wakeup, and in place of tick */
-    /* Authorizes and reads one batch, or schedules a pending read for that. Runs for each
-     * identity's first SR_LONG_READS_MAX readers, except while they have such a read. */
-    void (*read)(struct sr_api *api, struct api_stream *stream, struct sr_view *view,
-                 uint64_t term);
+    /* Schedules a pending read of one batch, or sends its result. Runs for each identity's first
+     * SR_LONG_READS_MAX readers, except while they have such a read. */
+    void (*read)(struct sr_api *api, struct api_stream *stream);
     void (*free)(struct sr_api *api, struct api_stream *stream);
     /* The stream stays open after a store failure or quarantine, as a health watch must in order to
      * report it. */
@@ -418,6 +430,8 @@ struct sr_api {
     /* The reads that wait for an idle read thread. */
     struct sr_list cold_gets;
     struct sr_list cold_scans;
+    struct api_read_task *cold_task; /* may be NULL */
+    uint64_t resume_count;           /* of api_reads_resume */
     /* Memory for responses has run out since the last tick. Stalled reads then wait for the next
      * one, or the loop would spin on them. */
     bool responses_full;
@@ -455,6 +469,16 @@ struct sr_api {
 static inline const struct sr_policy *api_policy(const struct sr_api *api)
 {
     return api->policy.version > 0 ? &api->policy.policy : api->env->policy;
+}
+
+/* The same for a read thread, which must not use the loop's copy. Parses the policy into @cache,
+ * and returns it, or else @initial. */
+static inline const struct sr_policy *api_policy_in(struct sr_policy_cache *cache,
+                                                    struct sr_store *store,
+                                                    const struct sr_policy *initial)
+{
+    sr_policy_cache_refresh(cache, store);
+    return cache->version > 0 ? &cache->policy : initial;
 }
 
 /* Returns what @service's open returned on this loop. */
@@ -507,6 +531,8 @@ bool api_store_failed(struct sr_api *api);
 bool api_has_space(const struct sr_api_env *env);
 /* Whether, in addition, the alarms show that a majority of the voters have space. */
 bool api_accepts_puts(const struct sr_api *api);
+/* Likewise for the calls that add only an audit entry, which go on for longer (decision 0486). */
+bool api_accepts_audited_reads(const struct sr_api *api);
 
 /* Returns client.max_txn_ops. Until the state has a policy, this is the lowest possible setting,
  * which every policy permits. Apply checks writes again, because the policy can change after the

@@ -109,6 +109,15 @@ static bool on_reserve(struct sr_call *call, size_t size)
     return on_read(call);
 }
 
+/* The permitted methods are unary, so they use no other operation. */
+static const struct sr_call_operations operations = {
+    .reply = on_reply, .reject = on_reject, .read = on_read, .reserve = on_reserve};
+
+bool api_is_query(const struct sr_call *call)
+{
+    return call->operations == &operations;
+}
+
 static void resume(struct sr_api *api, struct api_pending *pending, struct sr_result *result);
 
 static void run(struct sr_api *api, struct sr_call *call, bool is_caught_up)
@@ -198,9 +207,6 @@ const struct api_service api_query_service = {
 
 static struct query *new_query(enum sr_method_id method, struct sr_bytes request)
 {
-    /* The permitted methods are unary, so they use no other operation. */
-    static const struct sr_call_operations operations = {
-        .reply = on_reply, .reject = on_reject, .read = on_read, .reserve = on_reserve};
     struct query *query = sr_zalloc(sizeof(*query));
     atomic_init(&query->references, 2);
     sr_list_init(&query->link);

@@ -24,5 +24,7 @@ enum sr_grpc_code api_query(struct api_queries *queries, enum sr_method_id metho
 /* Fails the queries in progress, and starts no more. Call it when the loop has stopped, before
  * api_join_threads: a query can have a worker, and no connection closes to cancel it. */
 void api_queries_stop(struct sr_api *api);
+/* Whether @call is a query, which a handler must not try to authorize again. */
+bool api_is_query(const struct sr_call *call);
 
 #endif

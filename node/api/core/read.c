@@ -109,9 +109,9 @@ bool api_read_index(struct sr_api *api, struct api_pending *pending)
     return api_read_index_with_leases(api, pending, NULL, 0, false);
 }
 
-void api_schedule_read(struct sr_api *api, struct api_pending *pending)
+bool api_schedule_read(struct sr_api *api, struct api_pending *pending)
 {
-    sr_check(pending->call != NULL && pending->ops->read != NULL);
+    sr_check(pending->call != NULL && pending->ops->read != NULL && pending->ops->step != NULL);
     bool has_result = pending->has_result; /* then the loop is about to poll anyway */
     /* A read that needed no result is marked too, so that a forged one cannot schedule it twice. */
     pending->has_result = true;
@@ -122,12 +122,13 @@ void api_schedule_read(struct sr_api *api, struct api_pending *pending)
      * read. */
     if (!sr_call_read(pending->call)) {
         api_pending_fail(api, pending, SR_API_TOO_MANY_REQUESTS);
-        return;
+        return false;
     }
     sr_list_append(&api->ready, &pending->link);
     if (!has_result) {
         api_schedule_poll(api);
     }
+    return true;
 }
 
 /* Chooses the error by what the client can do about it. SR_LIMIT, such as a lack of views, and
@@ -198,7 +199,6 @@ static void conclude_batch(struct sr_api *api, struct api_pending *pending, int 
                            const struct api_batch *batch, uint64_t term)
 {
     size_t held = batch->held_bytes;
-    pending->read_size = batch->needs_loop ? API_READ_ON_LOOP : pending->read_size;
     if (status != SR_OK && status != SR_AGAIN) {
         fail_batch(api, pending, &batch->err);
     } else if (held > sr_budget(SR_BUDGET_RESPONSES)) { /* it would stall forever */
@@ -231,9 +231,9 @@ static struct api_pending *take_first(struct sr_api *api, struct sr_list *list)
         sr_call_enter(pending->call, SR_STAGE_READ, api->payer_since_ns);
         return pending;
     }
-    if (pending->is_reading) {
+    if (pending->is_reading || pending->ops->is_urgent) {
         /* The read keeps its progress. If it started over whenever its identity ran out of time, it
-         * might never finish. */
+         * might never finish. An urgent one would then also need a place as a long read. */
         sr_list_append(&api->paused, &pending->link);
         sr_call_enter(pending->call, SR_STAGE_SHARE, api->payer_since_ns);
     } else {
@@ -245,16 +245,15 @@ static struct api_pending *take_first(struct sr_api *api, struct sr_list *list)
 /* A scan that needs a further batch has turned out to be large. */
 static enum api_read_size size_of(const struct api_pending *pending)
 {
-    return pending->ops->step == NULL                                   ? API_READ_ON_LOOP
-           : pending->is_reading && pending->read_size == API_READ_SCAN ? API_READ_BULK
-                                                                        : pending->read_size;
+    return pending->is_reading && pending->read_size == API_READ_SCAN ? API_READ_BULK
+                                                                      : pending->read_size;
 }
 
 static int run_on_loop(struct sr_api *api, struct api_pending *pending, struct sr_view *view,
                        struct api_batch *batch)
 {
     SR_TRY(pending->ops->read(api, pending, view, batch));
-    return pending->ops->step != NULL ? pending->ops->step(pending, view, batch) : SR_OK;
+    return pending->ops->step(pending, view, batch);
 }
 
 /* Reads one batch for the first call in @list, or queues that for a thread. */
@@ -320,6 +319,7 @@ static bool start_first(struct sr_api *api, struct sr_list *list, struct api_rea
     }
     pending->is_on_thread = true;
     job->pending = pending;
+    job->resume_count = api->resume_count;
     job->view = SR_TAKE(view);
     api_read_job_start(job);
     return true;
@@ -339,10 +339,39 @@ static void start_cold(struct sr_api *api, struct sr_list *list, enum api_read_s
     }
 }
 
+bool api_has_read_thread(struct sr_api *api)
+{
+    return api->read_threads != NULL && api_read_threads_want(api->read_threads, API_READ_BULK);
+}
+
+void api_schedule_task(struct sr_api *api, struct api_read_task *task)
+{
+    sr_check(api->cold_task == NULL && api->read_threads != NULL);
+    api->cold_task = task;
+    api_schedule_poll(api);
+}
+
+static void start_task(struct sr_api *api)
+{
+    struct api_read_job *job =
+        api->cold_task != NULL ? api_read_threads_idle(api->read_threads, API_READ_BULK) : NULL;
+    if (job != NULL && (job->view = open_view(api)) != NULL) {
+        job->task = SR_TAKE(api->cold_task);
+        api_read_job_start(job);
+    }
+}
+
 static void conclude_jobs(struct sr_api *api)
 {
     struct api_read_job *job = NULL;
     while ((job = api_read_threads_take(api->read_threads)) != NULL) {
+        if (job->task != NULL) {
+            job->task->is_done = true;
+            job->task->cpu_ns = job->cpu_ns;
+            continue;
+        }
+        /* What the step has waited for may have arrived since. It would then wait for a tick. */
+        job->batch.is_waiting &= job->resume_count == api->resume_count;
         struct api_identity *identity = job->pending->identity;
         /* The threads take their time from the same processors as the loops. A canceled batch
          * counts too, or canceling would evade the share. */
@@ -366,7 +395,9 @@ void api_reads_wake(struct sr_api *api)
 
 static void discard_job(struct api_read_job *job)
 {
-    (void)api_pending_reclaim(job->pending->identity->api, job->pending);
+    if (job->pending != NULL) {
+        (void)api_pending_reclaim(job->pending->identity->api, job->pending);
+    }
 }
 
 void api_reads_join(struct sr_api *api)
@@ -411,7 +442,7 @@ static bool has_ready_stream(const struct sr_api *api)
 /* Reads one batch for the first SR_LONG_READS_MAX streams of each identity. The clock is not
  * checked here, so without that limit, one identity's streams could make the iteration arbitrarily
  * long. */
-static void read_streams(struct sr_api *api, struct sr_view *view, uint64_t term)
+static void read_streams(struct sr_api *api)
 {
     for (struct sr_list *at = api->readers.next; at != &api->readers; at = at->next) {
         sr_container(at, struct api_stream, reader_link)->call->identity->stream_reads = 0;
@@ -430,7 +461,7 @@ static void read_streams(struct sr_api *api, struct sr_view *view, uint64_t term
         } else if (identity->stream_reads++ < SR_LONG_READS_MAX) {
             api_work_for(api, identity);
             sr_call_enter(stream->call, SR_STAGE_READ, api->payer_since_ns);
-            stream->kind->read(api, stream, view, term);
+            stream->kind->read(api, stream);
         } else {
             sr_call_enter(stream->call, SR_STAGE_SHARE, api->payer_since_ns);
         }
@@ -458,7 +489,7 @@ static void read_with(struct sr_api *api, struct sr_view *view)
             break;
         }
     }
-    read_streams(api, view, info.term);
+    read_streams(api);
     /* Otherwise the last reader would be charged for whatever the loop does next. */
     api_work_for(api, NULL);
 }
@@ -503,6 +534,7 @@ void api_reads_tick(struct sr_api *api)
 
 void api_reads_resume(struct sr_api *api)
 {
+    api->resume_count++;
     resume_paused(api);
     api_schedule_poll(api);
 }
@@ -542,6 +574,7 @@ void api_reads_poll(struct sr_api *api)
     }
     if (api->read_threads != NULL) {
         start_cold(api, &api->cold_gets, API_READ_GET);
+        start_task(api); /* before the scans, or enough of them would starve it */
         start_cold(api, &api->cold_scans, API_READ_BULK);
     }
     /* Reads have finished, and their successors should not wait for the next tick. */

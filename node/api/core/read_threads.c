@@ -20,7 +20,7 @@ struct read_thread {
     struct api_read_job job;
     struct sr_mailbox *mailbox;
     pthread_t thread;
-    sem_t has_job;           /* a job without a pending call ends the thread */
+    sem_t has_job;           /* a job without a view ends the thread */
     atomic_bool is_finished; /* the loop may read the job */
     bool is_busy;            /* started, and not yet taken; only the loop uses it */
     bool has_faulted;
@@ -62,7 +62,11 @@ static void run_job(struct read_thread *thread)
     struct api_read_job *job = &thread->job;
     long faults = major_faults();
     uint64_t start_ns = cpu_ns();
-    job->status = job->pending->ops->step(job->pending, job->view, &job->batch);
+    if (job->task != NULL) {
+        job->task->step(job->task, job->view);
+    } else {
+        job->status = job->pending->ops->step(job->pending, job->view, &job->batch);
+    }
     sr_view_close(SR_TAKE(job->view));
     sr_arena_reset(&thread->arena);
     job->cpu_ns = cpu_ns() - start_ns;
@@ -76,7 +80,7 @@ static void *run_thread(void *arg)
         if (sem_wait(&thread->has_job) != 0) {
             continue; /* a signal has interrupted it */
         }
-        if (thread->job.pending == NULL) {
+        if (thread->job.view == NULL) {
             return NULL;
         }
         run_job(thread);
@@ -107,7 +111,7 @@ void api_read_threads_free(struct api_read_threads *threads,
         if (thread->is_busy) {
             discard(&thread->job);
         }
-        thread->job.pending = NULL;
+        sr_check(thread->job.view == NULL);
         sr_check(sem_post(&thread->has_job) == 0);
         sr_check(pthread_join(thread->thread, NULL) == 0);
         (void)sem_destroy(&thread->has_job);
@@ -134,9 +138,6 @@ static bool add_thread(struct api_read_threads *threads)
 
 bool api_read_threads_want(struct api_read_threads *threads, enum api_read_size size)
 {
-    if (size == API_READ_ON_LOOP) {
-        return false;
-    }
     if (size != API_READ_BULK && threads->cold_left[size] == 0) {
         threads->has_run[size] = true;
         return false;

@@ -27,7 +27,9 @@
 /* One batch for a thread. The loop owns it, except from api_read_job_start until
  * api_read_threads_take returns it. */
 struct api_read_job {
-    struct api_pending *pending;
+    struct api_pending *pending; /* NULL for a task */
+    struct api_read_task *task;
+    uint64_t resume_count; /* of the loop, at the start */
     enum api_read_size size;
     struct sr_view *view; /* the thread closes it */
     struct api_batch batch;
@@ -55,7 +57,7 @@ void api_read_threads_check_faults(struct api_read_threads *threads);
  * are initialized. It stays idle unless it is started before the next call. */
 struct api_read_job *api_read_threads_idle(struct api_read_threads *threads,
                                            enum api_read_size size);
-/* Runs @job, whose pending call and view are set. */
+/* Runs @job, which has a view, and a pending call or a task. */
 void api_read_job_start(struct api_read_job *job);
 bool api_read_threads_have_finished(const struct api_read_threads *threads);
 /* Returns a finished job, or NULL. It is valid until the next api_read_threads_idle. */

@@ -2,6 +2,8 @@
  *
  * Proposes erasure requests, cancellations, and confirmations, as one command each.
  * node/cluster/erasure/task.c and node/backup/erasure/subject_keys.c carry them out.
+ *
+ * In docs/erasure-path.md, which follows an erasure through all folders, this is part of step 1.
  */
 #include "node/api/erasure/erasure.h"
 
@@ -14,6 +16,7 @@
 #include "base/secret.h"
 #include "node/api/auth/auth.h"
 #include "node/api/backup/backup.h"
+#include "node/api/erasure/pages.h"
 #include "node/api/erasure/query.h"
 #include "node/api/policy/retention.h"
 #include "node/backup/erasure/readable.h"
@@ -35,9 +38,7 @@
 #include "storage/state/backup/backups.h"
 #include "storage/state/backup/remainder.h"
 #include "storage/state/cluster/cluster.h"
-#include "storage/state/erasure/due.h"
 #include "storage/state/erasure/grace_period.h"
-#include "storage/state/erasure/resolve.h"
 #include "storage/state/subject/erasure.h"
 #include "storage/state/subject/subject_command.h"
 
@@ -224,30 +225,6 @@ static void drop_retired(Strongroom__ErasureState *state, const Strongroom__Back
     state->n_previous_clusters = kept;
 }
 
-struct hidden_list {
-    Strongroom__HiddenSubject items[SR_HIDDEN_LISTED_MAX];
-    Strongroom__HiddenSubject *pointers[SR_HIDDEN_LISTED_MAX];
-};
-
-/* Lists the subjects of @set after @after in @response. The caller frees the result. */
-static struct hidden_list *list_hidden(const struct sr_policy *policy,
-                                       const struct sr_hidden_set *set, struct sr_bytes after,
-                                       Strongroom__V1__ErasureStatusResponse *response)
-{
-    struct hidden_list *list = sr_alloc(sizeof(*list));
-    const struct sr_hidden_subject *next = sr_hidden_set_after(set, after);
-    size_t bytes = 0;
-    for (size_t i = 0; next != NULL && i < SR_HIDDEN_LISTED_MAX && bytes < SR_PAGE_BYTES; i++) {
-        list->items[i] = sr_grace_period_describe(response->state, policy, next);
-        bytes += protobuf_c_message_get_packed_size(&list->items[i].base);
-        list->pointers[response->n_hidden++] = &list->items[i];
-        next = sr_hidden_set_after(set, next->prefix);
-    }
-    response->hidden = list->pointers;
-    response->more_hidden = next != NULL;
-    return list;
-}
-
 /* Sets @ret to why the targets keep the keys of erased subjects, or leaves it empty. */
 static void explain_kept_keys(const struct sr_api *api, const Strongroom__ErasureState *state,
                               char ret[SR_ERR_TEXT_MAX])
@@ -342,71 +319,15 @@ static void list_holders(struct sr_api *api, struct holder_list *list,
     response->n_holders = state->epoch > 0 ? list->current.count : 0;
 }
 
-/* Returns the error for a page that was read with @status. */
-static enum sr_api_error page_error(int status)
+/* Packs the part of the status that is in memory. */
+static void pack_status(struct sr_api *api, const Strongroom__ErasureState *current,
+                        struct sr_buf *body)
 {
-    return status == SR_OK        ? SR_API_NONE
-           : status == SR_INVALID ? SR_API_PAGE_TOKEN
-           : status == SR_LIMIT   ? SR_API_TOO_MANY_REQUESTS
-                                  : SR_API_STOPPED;
-}
-
-static int read_open_requests(struct sr_store *store, struct sr_bytes after, size_t count_max,
-                              struct sr_request_page *ret, struct sr_err *err)
-{
-    SR_AUTO_PTR(sr_view_close) struct sr_view *view = NULL;
-    SR_TRY(sr_view_open(store, &view, err));
-    return sr_request_page_read_open(view, after, count_max, ret, err);
-}
-
-enum sr_api_error api_read_open_requests(struct sr_api *api, struct sr_bytes after,
-                                         size_t count_max, struct sr_request_page *ret)
-{
-    return page_error(
-        read_open_requests(api->env->store, after, count_max, ret, &(struct sr_err){0}));
-}
-
-static int read_certificate_key(struct sr_store *store, struct sr_buf *out, struct sr_err *err)
-{
-    SR_AUTO_PTR(sr_view_close) struct sr_view *view = NULL;
-    SR_TRY(sr_view_open(store, &view, err));
-    return sr_register_public_key(view, out, err);
-}
-
-static void handle_erasure_status(struct sr_api *api, struct sr_call *call,
-                                  ProtobufCMessage *message)
-{
-    const Strongroom__V1__ErasureStatusRequest *request = (const void *)message;
-    ProtobufCBinaryData after = request->hidden_after;
     struct sr_store *store = api->env->store;
     Strongroom__V1__ErasureStatusResponse response = STRONGROOM__V1__ERASURE_STATUS_RESPONSE__INIT;
     struct holder_list holders;
-    SR_AUTO_PTR(sr_hidden_set_unref) struct sr_hidden_set *hidden = NULL;
-    SR_SHARED const Strongroom__ErasureState *current = sr_store_erasure_with(store, &hidden);
     SR_SHARED Strongroom__ErasureState *state = sr_shared_copy(&current->base);
     response.state = state;
-    SR_AUTO_PTR(sr_free)
-    struct hidden_list *listed =
-        list_hidden(policy_of(api), hidden, sr_bytes_from(after), &response);
-    enum sr_api_error failure =
-        api_retention_review_erasures(api, listed->items, response.n_hidden);
-    SR_AUTO(sr_request_page_close) struct sr_request_page requests = {0};
-    SR_AUTO(sr_buf_close) struct sr_buf certificate_key = {0};
-    if (failure == SR_API_NONE) {
-        failure = api_read_open_requests(api, sr_bytes_from(request->requests_after),
-                                         SR_HIDDEN_LISTED_MAX, &requests);
-    }
-    if (failure == SR_API_NONE) {
-        failure = page_error(read_certificate_key(store, &certificate_key, &(struct sr_err){0}));
-    }
-    if (failure != SR_API_NONE) {
-        sr_call_fail_api(call, failure);
-        return;
-    }
-    response.requests = requests.records;
-    response.n_requests = requests.count;
-    response.next_requests_after = sr_binary_from(sr_buf_bytes(&requests.next_after));
-    response.certificate_key = sr_binary_from(sr_buf_bytes(&certificate_key));
     response.subjects = sr_subjects_count(sr_store_subjects(store));
     list_holders(api, &holders, &response);
     response.grace_period_ms = policy_of(api)->erasure.grace_period_ms;
@@ -418,7 +339,14 @@ static void handle_erasure_status(struct sr_api *api, struct sr_call *call,
     drop_retired(response.state, catalog);
     response.readable_backups = readable->list;
     response.n_readable_backups = readable->count;
-    api_reply(api, call, sr_store_revision(store), &response.base);
+    sr_message_append(body, &response.base);
+}
+
+static void handle_erasure_status(struct sr_api *api, struct sr_call *call,
+                                  ProtobufCMessage *message)
+{
+    (void)message;
+    api_erasure_read_status(api, call, pack_status);
 }
 
 /* Returns NULL if @subject is not a subject. */
@@ -466,12 +394,13 @@ static int read_register(struct sr_view *view, const Strongroom__ErasureState *s
     return SR_OK;
 }
 
+/* Opens @ret_view, which the caller closes in any case. */
 static int query(struct sr_store *store, const Strongroom__ErasureState *state,
-                 struct sr_bytes name, struct api_erasure_query *ret)
+                 struct sr_bytes name, struct sr_view **ret_view, struct api_erasure_query *ret)
 {
     Strongroom__V1__ErasureQueryResponse *response = &ret->response;
-    SR_AUTO_PTR(sr_view_close) struct sr_view *view = NULL;
-    SR_TRY(sr_view_open(store, &view, NULL));
+    SR_TRY(sr_view_open(store, ret_view, NULL));
+    struct sr_view *view = *ret_view;
     struct sr_subject subject = sr_subject_named(sr_view_cipher(view), name);
     SR_TRY(read_register(view, state, subject.id, ret));
     struct sr_subject_info info = sr_subjects_info(sr_store_subjects(store), subject.id);
@@ -482,7 +411,7 @@ static int query(struct sr_store *store, const Strongroom__ErasureState *state,
     bool is_erased = info.erased != 0 ||
                      (ret->closed != NULL && ret->closed->state == SR_REQUEST_STATE(COMPLETE));
     /* A subject that has a key again was written after its erasure, below feature level 2. The
-     * state of that erasure would be taken as proof that the person is gone (decision 0330). */
+     * state of that erasure would be taken as proof that the person is gone (decision 0399). */
     if (info.has_key || !is_erased) {
         response->state = STRONGROOM__V1__ERASURE_QUERY_RESPONSE__STATE__NONE;
     } else if (sr_erasure_is_pending(state, info.erased)) {
@@ -514,14 +443,15 @@ enum sr_api_error api_erasure_query(struct sr_api *api, const struct sr_call *ca
     if (pattern == NULL) {
         return SR_API_NOT_A_SUBJECT;
     }
-    int status = query(api->env->store, state, name, ret);
+    SR_AUTO_PTR(sr_view_close) struct sr_view *view = NULL;
+    int status = query(api->env->store, state, name, &view, ret);
     if (status != SR_OK) {
         return status == SR_LIMIT ? SR_API_TOO_MANY_REQUESTS : SR_API_STOPPED;
     }
     const struct sr_hidden_subject *found = sr_hidden_set_find(ret->hidden, name);
     if (found != NULL) {
         ret->request = sr_grace_period_describe(state, policy_of(api), found);
-        enum sr_api_error error = api_retention_review_erasures(api, &ret->request, 1);
+        enum sr_api_error error = api_retention_review_erasures(view, &ret->request, 1);
         if (error != SR_API_NONE) {
             return error;
         }
@@ -556,77 +486,6 @@ static void handle_erasure_query(struct sr_api *api, struct sr_call *call,
     api_reply(api, call, sr_store_revision(api->env->store), &found.response.base);
 }
 
-/* The checked clock ignores a jump of the wall clock (decision 0078). */
-static int reply_due(struct sr_api *api, struct sr_call *call,
-                     const Strongroom__V1__ListDueRequest *request)
-{
-    SR_AUTO_PTR(sr_view_close) struct sr_view *view = NULL;
-    SR_AUTO(sr_buf_close) struct sr_buf body = {0};
-    struct sr_consensus_info info;
-    SR_TRY(sr_view_open(api->env->store, &view, NULL));
-    SR_TRY(sr_due_list(view, policy_of(api), sr_checked_clock(sr_clock_wall_ms()).earliest_ms,
-                       sr_bytes_from(request->page_token), &body, NULL));
-    sr_consensus_info(api->env->consensus, &info);
-    api_reply_with(api, call, sr_view_revision(view), info.term, &body);
-    return SR_OK;
-}
-
-/* @status is that of reading a page. */
-static void fail_page(struct sr_call *call, int status)
-{
-    if (status != SR_OK) {
-        sr_call_fail_api(call, page_error(status));
-    }
-}
-
-static void handle_list_due(struct sr_api *api, struct sr_call *call, ProtobufCMessage *message)
-{
-    fail_page(call, reply_due(api, call, (const Strongroom__V1__ListDueRequest *)message));
-}
-
-static int reply_closed(struct sr_api *api, struct sr_call *call,
-                        const Strongroom__V1__ListClosedRequest *request, struct sr_err *err)
-{
-    SR_AUTO_PTR(sr_view_close) struct sr_view *view = NULL;
-    SR_AUTO(sr_request_page_close) struct sr_request_page page = {0};
-    SR_TRY(sr_view_open(api->env->store, &view, err));
-    SR_TRY(sr_request_page_read_closed(view, sr_bytes_from(request->page_token), &page, err));
-    Strongroom__V1__ListClosedResponse response = STRONGROOM__V1__LIST_CLOSED_RESPONSE__INIT;
-    response.requests = page.records;
-    response.n_requests = page.count;
-    response.next_page_token = sr_binary_from(sr_buf_bytes(&page.next_after));
-    api_reply(api, call, sr_view_revision(view), &response.base);
-    return SR_OK;
-}
-
-static void handle_list_closed(struct sr_api *api, struct sr_call *call, ProtobufCMessage *message)
-{
-    fail_page(call, reply_closed(api, call, (const void *)message, &(struct sr_err){0}));
-}
-
-static int reply_resolved(struct sr_api *api, struct sr_call *call,
-                          const Strongroom__V1__ResolveRequest *request)
-{
-    SR_AUTO_PTR(sr_view_close) struct sr_view *view = NULL;
-    SR_AUTO(sr_buf_close) struct sr_buf body = {0};
-    struct sr_consensus_info info;
-    SR_TRY(sr_view_open(api->env->store, &view, NULL));
-    SR_TRY(sr_subjects_resolve(view, policy_of(api), request, &body, NULL));
-    sr_consensus_info(api->env->consensus, &info);
-    api_reply_with(api, call, sr_view_revision(view), info.term, &body);
-    return SR_OK;
-}
-
-static void handle_resolve(struct sr_api *api, struct sr_call *call, ProtobufCMessage *message)
-{
-    const Strongroom__V1__ResolveRequest *request = (const Strongroom__V1__ResolveRequest *)message;
-    if (sr_resolve_request_is_valid(request)) {
-        fail_page(call, reply_resolved(api, call, request));
-    } else {
-        sr_call_fail_api(call, SR_API_SUBJECT_IDS_INVALID);
-    }
-}
-
 static void *open_erasure(struct sr_api *api)
 {
     return sr_subject_encryptor_new(api->env->store);
@@ -645,10 +504,11 @@ static const struct api_method methods[] = {
     {SR_METHOD_ERASURE_RECORD_WIPE, handle_record_wipe, .flags = ADMIN_ONLY},
     {SR_METHOD_ERASURE_STATUS, handle_erasure_status,
      .flags = ADMIN_ONLY | READS_AUDIT | LINEARIZABLE},
-    {SR_METHOD_ERASURE_LIST_DUE, handle_list_due, .flags = ADMIN_ONLY | READS_AUDIT | LINEARIZABLE},
-    {SR_METHOD_ERASURE_LIST_CLOSED, handle_list_closed,
+    {SR_METHOD_ERASURE_LIST_DUE, api_erasure_list_due,
      .flags = ADMIN_ONLY | READS_AUDIT | LINEARIZABLE},
-    {SR_METHOD_ERASURE_RESOLVE, handle_resolve, .flags = ADMIN_ONLY | LINEARIZABLE},
+    {SR_METHOD_ERASURE_LIST_CLOSED, api_erasure_list_closed,
+     .flags = ADMIN_ONLY | READS_AUDIT | LINEARIZABLE},
+    {SR_METHOD_ERASURE_RESOLVE, api_erasure_resolve, .flags = ADMIN_ONLY | LINEARIZABLE},
     {SR_METHOD_ERASURE_QUERY, handle_erasure_query, .flags = ADMIN_ONLY | ERASES | LINEARIZABLE},
     {0},
 };

@@ -32,8 +32,4 @@ static inline void api_erasure_query_close(struct api_erasure_query *query)
     sr_shared_unref(query->response.certificate);
 }
 
-/* Like sr_request_page_read_open, in a view of its own. Runs on a client loop. */
-enum sr_api_error api_read_open_requests(struct sr_api *api, struct sr_bytes after,
-                                         size_t count_max, struct sr_request_page *ret);
-
 #endif

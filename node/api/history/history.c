@@ -79,7 +79,7 @@ static void finish_time(struct sr_api *api, struct api_pending *pending, uint64_
     if (read.is_compacted) {
         (void)snprintf(text, sizeof(text),
                        "%s: the oldest available time is %s; for an earlier one, restore a backup "
-                       "with `strongroom backup restore --at TIME`",
+                       "with `strongroom takeover restore --at TIME`",
                        sr_api_error_text(SR_API_TIME_COMPACTED),
                        sr_rfc3339_text(read.search.oldest_ms, oldest));
         struct sr_failure failure = sr_failure_of(SR_API_TIME_COMPACTED, text);

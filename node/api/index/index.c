@@ -72,29 +72,6 @@ static bool may_read(void *arg, struct sr_bytes key)
                                                        SR_RIGHT_READ, key, (struct sr_bytes){0});
 }
 
-/* Gives @reader the permissions for @batch. A read thread needs its own copies of the cache and of
- * the caller, because the loop can replace both at any time. False: there is no memory. */
-static bool lend_access(struct sr_api *api, struct reader *reader, struct api_batch *batch)
-{
-    reader->access = api_auth_is_enabled(api) ? api_access(api) : NULL;
-    if (reader->access == NULL || batch->access == NULL) {
-        return true;
-    }
-    if (*batch->access == NULL) {
-        *batch->access = sr_access_new();
-    }
-    reader->access = *batch->access;
-    sr_access_refresh(reader->access, api->env->store);
-    SR_AUTO(sr_buf_wipe) struct sr_buf packed = {0};
-    sr_message_append(&packed, &reader->caller.base);
-    const Strongroom__Caller *copy = (const void *)sr_message_unpack(
-        &strongroom__caller__descriptor, batch->arena, packed.data, packed.size, NULL);
-    if (copy != NULL) {
-        reader->caller = *copy;
-    }
-    return copy != NULL;
-}
-
 /* Completes @reader. No error depends on which records exist. */
 static enum sr_api_error admit(struct sr_api *api, struct reader *reader,
                                struct api_pending *pending, struct sr_view *view,
@@ -111,7 +88,9 @@ static enum sr_api_error admit(struct sr_api *api, struct reader *reader,
                                  &options->index)) != SR_API_NONE) {
         return error;
     }
-    if (!lend_access(api, reader, batch)) {
+    reader->access = NULL;
+    if (api_auth_is_enabled(api) &&
+        (reader->access = api_lend_access(api, &reader->caller, batch)) == NULL) {
         return SR_API_TOO_MANY_REQUESTS;
     }
     SR_AUTO(sr_buf_close) struct sr_buf end = {0};
@@ -194,7 +173,7 @@ static struct api_pending *audit_keys(struct sr_api *api, struct sr_call *call,
         return NULL;
     }
     *lookup_of(pending) = (struct lookup){0};
-    enum sr_api_error error = api_accepts_puts(api)
+    enum sr_api_error error = api_accepts_audited_reads(api)
                                   ? api_audit_propose(api, call, user, "admitted", pending)
                                   : SR_API_NO_SPACE;
     if (error != SR_API_NONE) {

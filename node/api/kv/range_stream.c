@@ -174,12 +174,9 @@ static void send_message(struct sr_api *api, struct range_stream *range_stream)
     }
 }
 
-static void read_stream(struct sr_api *api, struct api_stream *stream, struct sr_view *view,
-                        uint64_t term)
+static void read_stream(struct sr_api *api, struct api_stream *stream)
 {
     struct range_stream *range_stream = sr_container(stream, struct range_stream, stream);
-    (void)view;
-    (void)term;
     if (sr_range_chunk(range_stream->range)->size == 0) {
         schedule_batch(api, range_stream);
         return;

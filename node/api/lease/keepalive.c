@@ -11,6 +11,7 @@
 #include "node/api/auth/auth.h"
 #include "node/api/lease/lease.h"
 #include "proto/message.h"
+#include "proto/rejection.h"
 #include "storage/mvcc/lease/leases.h"
 #include "storage/state/lease/renewal.h"
 
@@ -28,6 +29,7 @@ struct renewals {
 };
 
 static void on_renewed(struct sr_api *api, struct api_pending *pending, struct sr_result *result);
+static bool check_keys(struct sr_api *api, struct renewals *renewals);
 
 static size_t count_of(const struct renewals *renewals)
 {
@@ -113,52 +115,140 @@ static bool submit_renewals(struct sr_api *api, struct renewals *renewals)
 {
     struct api_stream *stream = &renewals->stream;
     Strongroom__Caller caller;
-    if (stream->call->state != NULL || !sr_list_is_empty(&stream->reader_link) ||
-        count_of(renewals) == 0) {
+    if (stream->call->state != NULL || count_of(renewals) == 0) {
         return true;
     }
     enum sr_api_error error = authorize(api, renewals, &caller);
     if (error != SR_API_NONE || renewals->permitted > 0) {
         return submit_permitted(api, renewals, error);
     }
-    sr_list_append(&api->readers, &stream->reader_link);
-    api_schedule_poll(api);
-    return true;
+    return check_keys(api, renewals);
 }
 
-/* Checks one batch of the keys of the queued leases. */
-static void check_keys(struct sr_api *api, struct api_stream *stream, struct sr_view *view,
-                       uint64_t term)
+/* ---- Checking the keys of leases ---- */
+
+/* One batch of that. A read thread may run it while the stream ends, so it has copies. */
+struct key_check {
+    struct sr_buf ids;              /* the next leases that need a check */
+    struct sr_renewal_check *check; /* of the first that has not passed; may be NULL */
+    struct sr_access *access;
+    uint64_t access_version;
+    size_t passed;
+    bool is_denied; /* the one after those */
+};
+
+static struct key_check *check_of(struct api_pending *pending)
 {
-    struct renewals *renewals = sr_container(stream, struct renewals, stream);
-    Strongroom__Caller caller;
-    struct sr_err err = {0};
-    enum sr_api_error error = SR_API_NONE;
-    size_t work = SR_READ_BATCH_KEYS;
-    int status = SR_OK;
-    (void)term;
-    sr_list_remove(&stream->reader_link);
-    while (status == SR_OK && work > 0 &&
-           (error = authorize(api, renewals, &caller)) == SR_API_NONE &&
-           renewals->permitted < count_of(renewals)) {
-        if (renewals->check == NULL) {
-            renewals->check = sr_renewal_check_new(ids_of(renewals)[renewals->permitted]);
+    return API_PENDING_STATE(pending, struct key_check);
+}
+
+static struct renewals *renewals_of(const struct api_pending *pending)
+{
+    return sr_container((struct api_stream *)pending->call->stream, struct renewals, stream);
+}
+
+static int prepare_check(struct sr_api *api, struct api_pending *pending, struct sr_view *view,
+                         struct api_batch *batch)
+{
+    (void)view;
+    struct renewals *renewals = renewals_of(pending);
+    struct key_check *check = check_of(pending);
+    Strongroom__Caller *caller = sr_arena_alloc(batch->arena, sizeof(*caller));
+    if (caller == NULL) {
+        return sr_reject(&batch->err, SR_API_TOO_MANY_REQUESTS);
+    }
+    if (authorize(api, renewals, caller) != SR_API_NONE) {
+        return SR_OK; /* the batch is empty, and finish_check finds the error again */
+    }
+    check->access = api_lend_access(api, caller, batch);
+    if (check->access == NULL) {
+        return sr_reject(&batch->err, SR_API_TOO_MANY_REQUESTS);
+    }
+    /* A thread's copy can be newer than the loop's. A check that has begun with older permissions
+     * would then be cached as valid for the new ones. An empty batch makes it start over. */
+    if (sr_access_version(check->access, caller) != renewals->access_version) {
+        return SR_OK;
+    }
+    size_t count = count_of(renewals) - renewals->permitted;
+    sr_buf_append(&check->ids, ids_of(renewals) + renewals->permitted,
+                  (count < batch->work_max ? count : batch->work_max) * sizeof(int64_t));
+    check->check = SR_TAKE(renewals->check);
+    check->access_version = renewals->access_version;
+    batch->input = caller;
+    return SR_OK;
+}
+
+static int step_check(struct api_pending *pending, struct sr_view *view, struct api_batch *batch)
+{
+    struct key_check *check = check_of(pending);
+    const int64_t *ids = (const void *)check->ids.data;
+    size_t work = batch->work_max;
+    for (; work > 0 && check->passed < check->ids.size / sizeof(*ids); check->passed++) {
+        int64_t id = ids[check->passed];
+        int status = SR_OK;
+        if (!sr_renewal_is_permitted(sr_view_store(view), check->access, batch->input, id)) {
+            check->check = check->check != NULL ? check->check : sr_renewal_check_new(id);
+            status = sr_renewal_check_step(check->check, view, check->access, batch->input, &work,
+                                           &batch->err);
         }
-        status =
-            sr_renewal_check_step(renewals->check, view, api_access(api), &caller, &work, &err);
-        renewals->permitted += status == SR_OK;
         if (status != SR_AGAIN) {
-            end_check(renewals);
+            sr_renewal_check_free(SR_TAKE(check->check));
+        }
+        if (status != SR_OK) {
+            check->is_denied = status == SR_REJECTED;
+            return status == SR_AGAIN || check->is_denied ? SR_OK : status;
         }
     }
-    if (status == SR_AGAIN) {
-        (void)submit_renewals(api, renewals);
-    } else if (status == SR_OK || status == SR_REJECTED) {
-        (void)submit_permitted(api, renewals, status == SR_OK ? error : SR_API_PERMISSION_DENIED);
+    return SR_OK;
+}
+
+static void finish_check(struct sr_api *api, struct api_pending *pending, uint64_t term)
+{
+    (void)term;
+    struct renewals *renewals = renewals_of(pending);
+    struct key_check *check = check_of(pending);
+    /* The result counts only if the permissions are still the same, which authorize ensures. */
+    uint64_t version = check->access_version;
+    size_t denied_at = check->is_denied ? renewals->permitted + check->passed : SIZE_MAX;
+    renewals->permitted += check->passed;
+    end_check(renewals);
+    renewals->check = SR_TAKE(check->check);
+    api_pending_drop(api, pending);
+    Strongroom__Caller caller;
+    if (authorize(api, renewals, &caller) == SR_API_NONE && renewals->access_version == version &&
+        renewals->permitted == denied_at) {
+        (void)submit_permitted(api, renewals, SR_API_PERMISSION_DENIED);
     } else {
-        api_stream_fail_read(api, stream, &err);
+        (void)submit_renewals(api, renewals);
     }
 }
+
+static void reset_check(struct api_pending *pending)
+{
+    struct key_check *check = check_of(pending);
+    sr_buf_close(&check->ids);
+    sr_renewal_check_free(check->check);
+    *check = (struct key_check){0};
+}
+
+/* Schedules a check of one batch of the keys of the queued leases. False: the stream has failed. */
+static bool check_keys(struct sr_api *api, struct renewals *renewals)
+{
+    static const struct api_pending_ops ops = {.source = API_FROM_NONE,
+                                               .is_urgent = true, /* or the lease could expire */
+                                               .read = prepare_check,
+                                               .step = step_check,
+                                               .finish = finish_check,
+                                               .reset = reset_check};
+    struct api_pending *pending = api_suspend(api, renewals->stream.call, &ops);
+    if (pending == NULL) {
+        return false;
+    }
+    *check_of(pending) = (struct key_check){0};
+    return api_schedule_read(api, pending);
+}
+
+/* ---- The stream ---- */
 
 static bool on_message(struct sr_api *api, struct api_stream *stream, ProtobufCMessage *message)
 {
@@ -272,11 +362,8 @@ static void free_renewals(struct sr_api *api, struct api_stream *stream)
 
 void api_lease_keep_alive(struct sr_api *api, struct sr_call *call, ProtobufCMessage *message)
 {
-    static const struct api_stream_kind kind = {.message = on_message,
-                                                .half_close = half_close,
-                                                .tick = tick,
-                                                .read = check_keys,
-                                                .free = free_renewals};
+    static const struct api_stream_kind kind = {
+        .message = on_message, .half_close = half_close, .tick = tick, .free = free_renewals};
     struct renewals *renewals = sr_zalloc(sizeof(*renewals));
     api_stream_open(api, &renewals->stream, call, &kind);
     (void)on_message(api, &renewals->stream, message);

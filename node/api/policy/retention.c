@@ -203,11 +203,10 @@ enum sr_api_error api_retention_review_actions(struct sr_api *api,
     return error_of_read(status);
 }
 
-enum sr_api_error api_retention_review_erasures(struct sr_api *api,
+enum sr_api_error api_retention_review_erasures(struct sr_view *view,
                                                 Strongroom__HiddenSubject *requests, size_t count)
 {
-    SR_AUTO_PTR(sr_view_close) struct sr_view *view = NULL;
-    int status = count > 0 ? sr_view_open(api->env->store, &view, NULL) : SR_OK;
+    int status = SR_OK;
     for (size_t i = 0; status == SR_OK && i < count; i++) {
         struct sr_retain_until own = {0};
         status = sr_retain_until_get(view, sr_bytes_from(requests[i].subject), &own, NULL);

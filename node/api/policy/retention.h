@@ -27,7 +27,8 @@ void api_retention_get(struct sr_api *api, struct sr_call *call, ProtobufCMessag
  * read. */
 enum sr_api_error api_retention_review_actions(struct sr_api *api,
                                                Strongroom__V1__PolicyState *state);
-enum sr_api_error api_retention_review_erasures(struct sr_api *api,
+/* On the thread of @view. */
+enum sr_api_error api_retention_review_erasures(struct sr_view *view,
                                                 Strongroom__HiddenSubject *requests, size_t count);
 
 #endif

@@ -13,7 +13,8 @@
 #define PAGE_MS 500
 
 struct page_read {
-    api_review_reader *reader;
+    const struct api_review_reader *reader;
+    struct api_review_subject *prepared; /* for the current batch; may be NULL */
     struct sr_review_page page;
     uint64_t started_ms; /* of the first batch; 0: none has run */
     int64_t header_revision;
@@ -24,29 +25,32 @@ static struct page_read *read_of(struct api_pending *pending)
     return API_PENDING_STATE(pending, struct page_read);
 }
 
-static int run_reader(struct sr_api *api, struct api_pending *pending, struct sr_view *view,
-                      struct sr_err *err)
+static void free_prepared(struct page_read *read)
 {
-    struct page_read *read = read_of(pending);
-    const struct api_review_batch batch = {
-        api, pending->call, api_unpack_request(api, pending->call), view, &read->page};
-    if (batch.request == NULL) {
-        return sr_reject(err, SR_API_TOO_MANY_REQUESTS);
+    if (read->prepared != NULL) {
+        api_erasure_query_close(&read->prepared->query);
+        sr_free(SR_TAKE(read->prepared));
     }
-    /* The permissions may have been revoked while the call waited. */
-    SR_TRY(sr_reject(err, api_reidentify(api, pending->call)));
-    if (!api_may_read_audit(api, pending->call)) {
-        return sr_reject(err, SR_API_NOT_ADMINISTRATOR);
-    }
-    int status = read->reader(&batch, err);
-    if (status == SR_LIMIT || status == SR_REJECTED) { /* the view is outdated */
-        return read->page.must_end ? sr_reject(err, SR_API_TOO_MANY_REQUESTS) : SR_AGAIN;
-    }
-    return sr_store_fail_if_corrupt(api->env->store, status, err);
 }
 
-static int read_batch(struct sr_api *api, struct api_pending *pending, struct sr_view *view,
-                      struct api_batch *batch)
+static int prepare_batch(struct sr_api *api, struct api_pending *pending, struct sr_view *view,
+                         struct api_batch *batch)
+{
+    struct page_read *read = read_of(pending);
+    SR_TRY(api_authorize_admin_batch(api, pending, view, batch));
+    read->page.moved = api_moved_source(api);
+    free_prepared(read);
+    if (read->reader->prepare == NULL) {
+        return SR_OK;
+    }
+    const void *request = batch->input;
+    read->prepared = sr_zalloc(sizeof(*read->prepared));
+    batch->input = &read->prepared->subject;
+    return sr_reject(&batch->err,
+                     read->reader->prepare(api, pending->call, request, read->prepared));
+}
+
+static int step_batch(struct api_pending *pending, struct sr_view *view, struct api_batch *batch)
 {
     struct page_read *read = read_of(pending);
     uint64_t now_ms = sr_clock_monotonic_ms();
@@ -57,13 +61,14 @@ static int read_batch(struct sr_api *api, struct api_pending *pending, struct sr
     read->page.must_end =
         now_ms - read->started_ms >= (read->page.is_waiting ? API_MOVED_WAIT_MS : PAGE_MS);
     read->page.is_waiting = false;
-    read->page.moved = api_moved_source(api);
-    int status = run_reader(api, pending, view, &batch->err);
+    int status = read->reader->read(batch->input, view, &read->page, &batch->err);
     batch->is_waiting = read->page.is_waiting;
-    sr_arena_reset(&api->arena);
     read->header_revision = sr_view_revision(view);
     batch->held_bytes = read->page.body.size + read->page.token.size + read->page.row_bytes;
-    return status;
+    if (status == SR_LIMIT || status == SR_REJECTED) { /* the view is outdated */
+        return read->page.must_end ? sr_reject(&batch->err, SR_API_TOO_MANY_REQUESTS) : SR_AGAIN;
+    }
+    return sr_store_fail_if_corrupt(read->page.store, status, &batch->err);
 }
 
 static void finish_page(struct sr_api *api, struct api_pending *pending, uint64_t term)
@@ -76,18 +81,24 @@ static void finish_page(struct sr_api *api, struct api_pending *pending, uint64_
 static void reset_page(struct api_pending *pending)
 {
     sr_review_page_reset(&read_of(pending)->page);
+    free_prepared(read_of(pending));
     read_of(pending)->started_ms = 0;
 }
 
-void api_review_read_page(struct sr_api *api, struct sr_call *call, api_review_reader *reader)
+void api_review_read_page(struct sr_api *api, struct sr_call *call,
+                          const struct api_review_reader *reader)
 {
-    static const struct api_pending_ops ops = {
-        .source = API_FROM_CLUSTER, .read = read_batch, .finish = finish_page, .reset = reset_page};
+    static const struct api_pending_ops ops = {.source = API_FROM_CLUSTER,
+                                               .read = prepare_batch,
+                                               .step = step_batch,
+                                               .finish = finish_page,
+                                               .reset = reset_page};
     struct api_pending *pending = api_suspend(api, call, &ops);
     if (pending != NULL) {
         *read_of(pending) = (struct page_read){
             .reader = reader,
             .page = {.store = api->env->store, .cluster_id = api->env->cluster_id}};
+        pending->read_size = API_READ_BULK;
         api_schedule_read(api, pending);
     }
 }

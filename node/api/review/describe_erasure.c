@@ -9,7 +9,6 @@
 #include "node/backup/erasure/readable.h"
 #include "node/config/config.h"
 #include "proto/message.h"
-#include "proto/rejection.h"
 #include "storage/state/backup/backups.h"
 #include "storage/state/review/subject.h"
 #include "storage/state/subject/erasure.h"
@@ -28,27 +27,34 @@ static bool has_readable_backups(const struct sr_api_env *env, uint64_t now_ms)
     return readable->count > 0;
 }
 
-static int read_batch(const struct api_review_batch *batch, struct sr_err *err)
+static enum sr_api_error prepare(struct sr_api *api, struct sr_call *call, const void *message,
+                                 struct api_review_subject *ret)
 {
-    const Strongroom__V1__DescribeErasureRequest *request = batch->request;
-    const struct sr_api_env *env = batch->api->env;
+    const Strongroom__V1__DescribeErasureRequest *request = message;
+    const struct sr_api_env *env = api->env;
     struct sr_bytes name = sr_bytes_from(request->subject);
-    SR_AUTO(api_erasure_query_close) struct api_erasure_query query = {0};
-    SR_TRY(sr_reject(err, api_erasure_query(batch->api, batch->call, name, &query)));
     uint64_t now_ms = sr_clock_wall_ms();
-    const struct sr_review_subject subject = {
-        .name = name,
-        .page_token = request->page_token,
-        .erasure = &query.response,
-        .cluster = env->config != NULL ? env->config->cluster.name : "",
-        .now_ms = now_ms,
-        .has_readable_backups = has_readable_backups(env, now_ms)};
-    return sr_review_describe_erasure(&subject, batch->view, batch->page, err);
+    enum sr_api_error error = api_erasure_query(api, call, name, &ret->query);
+    ret->subject =
+        (struct sr_review_subject){.name = name,
+                                   .page_token = request->page_token,
+                                   .erasure = &ret->query.response,
+                                   .cluster = env->config != NULL ? env->config->cluster.name : "",
+                                   .now_ms = now_ms,
+                                   .has_readable_backups = has_readable_backups(env, now_ms)};
+    return error;
+}
+
+static int read_batch(const void *input, struct sr_view *view, struct sr_review_page *page,
+                      struct sr_err *err)
+{
+    return sr_review_describe_erasure(input, view, page, err);
 }
 
 void api_review_describe_erasure(struct sr_api *api, struct sr_call *call,
                                  ProtobufCMessage *message)
 {
+    static const struct api_review_reader reader = {.prepare = prepare, .read = read_batch};
     (void)message;
-    api_review_read_page(api, call, read_batch);
+    api_review_read_page(api, call, &reader);
 }

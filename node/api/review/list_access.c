@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Serves Review.ListAccess, with the code of `strongroom auth describe`. The tables grow with the
+ * Serves Review.ListAccess, with the code of `strongroom access describe`. The tables grow with the
  * product of users and permissions, so a worker builds them, up to a limit.
  */
 

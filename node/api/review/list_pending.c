@@ -1,10 +1,11 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Serves Review.ListPending, in two steps:
+ * Serves Review.ListPending, in three steps:
  *
  * 1. The loop takes references to the state, selects the actions and erasures of the page, and
  * decides what the caller may do with each. Only it has the caller's permissions.
- * 2. Their effects are described, from those references alone. For a policy or a change of access,
+ * 2. A read thread reads the approvals, dates, and requests of the erasures.
+ * 3. The effects are described, from those alone. For a policy or a change of access,
  * that can visit all users for each change, so such a page is finished on a worker thread.
  *
  * The first page has all actions, of which there are few. The hidden subjects follow, and then the
@@ -14,13 +15,13 @@
 #include "base/clock.h"
 #include "node/api/auth/auth.h"
 #include "node/api/core/worker.h"
-#include "node/api/erasure/query.h"
 #include "node/api/policy/retention.h"
 #include "node/api/review/pending_effects.h"
 #include "node/api/review/pending_eligibility.h"
 #include "node/api/review/review.h"
 #include "proto/level.h"
 #include "proto/pending_action.h"
+#include "proto/rejection.h"
 #include "storage/mvcc/erasure/subject_value.h"
 #include "storage/mvcc/history/retention.h"
 #include "storage/state/backup/remainder.h"
@@ -52,6 +53,10 @@ struct page {
     struct api_effects_basis basis; /* the page has a reference to each part */
     struct sr_hidden_set *hidden;
     Strongroom__HiddenSubject erasures[PAGE_ERASURES];
+    bool are_approved[PAGE_ERASURES];
+    size_t erasure_count;
+    bool has_requests;              /* no hidden subject is left for a later page */
+    struct sr_bytes requests_after; /* in the request, so valid during the batch */
     struct sr_request_page requests;
     struct item *items;
     size_t count;
@@ -179,11 +184,9 @@ static Strongroom__V1__PendingReview review_of_erasure(const Strongroom__HiddenS
     return review;
 }
 
-static enum sr_api_error select_requests(struct sr_api *api, const struct sr_call *call,
-                                         struct page *page, struct sr_bytes after)
+static void select_requests(struct sr_api *api, const struct sr_call *call, struct page *page)
 {
-    enum sr_api_error error = api_read_open_requests(api, after, PAGE_ERASURES, &page->requests);
-    for (size_t i = 0; error == SR_API_NONE && i < page->requests.count; i++) {
+    for (size_t i = 0; i < page->requests.count; i++) {
         const Strongroom__ErasureRecord *record = page->requests.records[i];
         Strongroom__V1__PendingReview review = STRONGROOM__V1__PENDING_REVIEW__INIT;
         review.kind = sr_unconst("erasure");
@@ -203,78 +206,97 @@ static enum sr_api_error select_requests(struct sr_api *api, const struct sr_cal
         sr_buf_append(&page->next_token, page->requests.next_after.data,
                       page->requests.next_after.size);
     }
-    return error;
 }
 
-/* Sets `is_approved` of the @review of a hidden subject. */
-static enum sr_api_error read_approval(struct sr_store *store,
-                                       Strongroom__V1__PendingReview *review)
+static void select_erasures(struct sr_api *api, const struct sr_call *call, struct page *page)
 {
-    SR_AUTO_PTR(sr_view_close) struct sr_view *view = NULL;
-    SR_AUTO(sr_erasure_request_close) struct sr_erasure_request request = {0};
-    struct sr_err err = {0};
-    int status = sr_view_open(store, &view, &err);
-    if (status == SR_OK) {
-        struct sr_subject subject =
-            sr_subject_named(sr_view_cipher(view), sr_bytes_from(review->subject));
-        status = sr_register_load(view, subject.id, &request, &err);
-    }
-    review->is_approved = request.record.approval != NULL;
-    return status == SR_OK      ? SR_API_NONE
-           : status == SR_LIMIT ? SR_API_TOO_MANY_REQUESTS
-                                : SR_API_STOPPED;
-}
-
-static enum sr_api_error select_erasures(struct sr_api *api, const struct sr_call *call,
-                                         struct page *page, struct sr_bytes after)
-{
-    const struct sr_hidden_subject *next = sr_hidden_set_after(page->hidden, after);
-    size_t count = 0;
-    for (size_t bytes = 0; next != NULL && count < PAGE_ERASURES && bytes < PAGE_SUBJECT_BYTES;
-         count++) {
-        Strongroom__HiddenSubject *request = &page->erasures[count];
-        *request = sr_grace_period_describe(page->basis.erasure, api_policy(api), next);
+    for (size_t i = 0; i < page->erasure_count; i++) {
+        const Strongroom__HiddenSubject *request = &page->erasures[i];
         Strongroom__V1__PendingReview review = review_of_erasure(request);
-        enum sr_api_error error = read_approval(api->env->store, &review);
-        if (error != SR_API_NONE) {
-            return error;
-        }
+        review.is_approved = page->are_approved[i];
         struct item *item = add_item(api, call, page, NULL, review);
         item->erasure = request;
         item->review.may_cancel &= request->deleted_records == 0;
+    }
+}
+
+/* ---- Reading ---- */
+
+static struct page **page_of(struct api_pending *pending)
+{
+    return API_PENDING_STATE(pending, struct page *);
+}
+
+static void list_hidden(struct sr_api *api, struct page *page, struct sr_bytes after)
+{
+    const struct sr_hidden_subject *next = sr_hidden_set_after(page->hidden, after);
+    for (size_t bytes = 0;
+         next != NULL && page->erasure_count < PAGE_ERASURES && bytes < PAGE_SUBJECT_BYTES;) {
+        page->erasures[page->erasure_count++] =
+            sr_grace_period_describe(page->basis.erasure, api_policy(api), next);
         after = next->prefix;
         bytes += after.size;
         next = sr_hidden_set_after(page->hidden, after);
     }
+    page->has_requests = next == NULL;
     if (next != NULL) {
         sr_buf_append_u8(&page->next_token, TOKEN_HIDDEN);
         sr_buf_append(&page->next_token, after.data, after.size);
     }
-    enum sr_api_error error = api_retention_review_erasures(api, page->erasures, count);
-    return error == SR_API_NONE && next == NULL
-               ? select_requests(api, call, page, (struct sr_bytes){0})
-               : error;
 }
 
-static enum sr_api_error select_page(struct sr_api *api, const struct sr_call *call,
-                                     struct page *page, struct sr_bytes token)
+/* On the loop: determines what the page has. */
+static int prepare_page(struct sr_api *api, struct api_pending *pending, struct sr_view *view,
+                        struct api_batch *batch)
 {
+    SR_TRY(api_authorize_admin_batch(api, pending, view, batch));
+    const Strongroom__V1__ListPendingRequest *request = batch->input;
+    struct sr_bytes token = sr_bytes_from(request->page_token);
     bool is_in_requests = token.size == 1 + SR_SUBJECT_ID_BYTES && token.data[0] == TOKEN_REQUESTS;
     if (token.size > 0 && !is_in_requests &&
         (token.data[0] != TOKEN_HIDDEN || token.data[token.size - 1] != '/')) {
-        return SR_API_PAGE_TOKEN;
+        return sr_reject(&batch->err, SR_API_PAGE_TOKEN);
     }
-    enum sr_api_error error = read_state(api, page);
-    if (error != SR_API_NONE) {
-        return error;
+    struct page *page = *page_of(pending) = sr_zalloc(sizeof(*page));
+    SR_TRY(sr_reject(&batch->err, read_state(api, page)));
+    struct sr_bytes after =
+        token.size > 0 ? (struct sr_bytes){token.data + 1, token.size - 1} : token;
+    if (token.size == 0) {
+        select_actions(api, pending->call, page);
     }
-    if (token.size > 0) {
-        struct sr_bytes after = {token.data + 1, token.size - 1};
-        return is_in_requests ? select_requests(api, call, page, after)
-                              : select_erasures(api, call, page, after);
+    if (is_in_requests) {
+        page->has_requests = true;
+        page->requests_after = after;
+    } else {
+        list_hidden(api, page, after);
     }
-    select_actions(api, call, page);
-    return select_erasures(api, call, page, token);
+    return SR_OK;
+}
+
+/* Any thread: reads what the database has about the erasures, which takes a few pages for each. */
+static int step_page(struct api_pending *pending, struct sr_view *view, struct api_batch *batch)
+{
+    struct page *page = *page_of(pending);
+    for (size_t i = 0; i < page->erasure_count; i++) {
+        SR_AUTO(sr_erasure_request_close) struct sr_erasure_request request = {0};
+        struct sr_subject subject =
+            sr_subject_named(sr_view_cipher(view), sr_bytes_from(page->erasures[i].subject));
+        SR_TRY(sr_register_load(view, subject.id, &request, &batch->err));
+        page->are_approved[i] = request.record.approval != NULL;
+    }
+    SR_TRY(sr_reject(&batch->err,
+                     api_retention_review_erasures(view, page->erasures, page->erasure_count)));
+    return page->has_requests ? sr_request_page_read_open(view, page->requests_after, PAGE_ERASURES,
+                                                          &page->requests, &batch->err)
+                              : SR_OK;
+}
+
+static void reset_page(struct api_pending *pending)
+{
+    struct page *page = SR_TAKE(*page_of(pending));
+    if (page != NULL) {
+        free_page(&page->worker);
+    }
 }
 
 /* ---- Describing ---- */
@@ -347,23 +369,39 @@ static void poll_page(struct sr_api *api, struct api_stream *stream)
     }
 }
 
-void api_review_list_pending(struct sr_api *api, struct sr_call *call, ProtobufCMessage *message)
+static void finish_page(struct sr_api *api, struct api_pending *pending, uint64_t term)
 {
     static const struct api_worker_kind kind = {
         .stream = {.poll = poll_page, .free = api_worker_cancel},
         .name = "sr-pending",
         .run = describe_page,
         .free = free_page};
-    const Strongroom__V1__ListPendingRequest *request = (const void *)message;
-    struct page *page = sr_zalloc(sizeof(*page));
-    enum sr_api_error error = select_page(api, call, page, sr_bytes_from(request->page_token));
-    if (error != SR_API_NONE) {
-        sr_call_fail_api(call, error);
-    } else if (!page->is_costly) {
+    (void)term;
+    struct page *page = SR_TAKE(*page_of(pending));
+    struct sr_call *call = api_pending_drop(api, pending);
+    select_erasures(api, call, page);
+    select_requests(api, call, page);
+    if (!page->is_costly) {
         describe_page(&page->worker);
         respond(api, call, page);
     } else if (api_worker_start(api, &page->worker, call, &kind)) {
         return;
     }
     free_page(&page->worker);
+}
+
+void api_review_list_pending(struct sr_api *api, struct sr_call *call, ProtobufCMessage *message)
+{
+    static const struct api_pending_ops ops = {.source = API_FROM_CLUSTER,
+                                               .read = prepare_page,
+                                               .step = step_page,
+                                               .finish = finish_page,
+                                               .reset = reset_page};
+    (void)message;
+    struct api_pending *pending = api_suspend(api, call, &ops);
+    if (pending != NULL) {
+        *page_of(pending) = NULL;
+        pending->read_size = API_READ_BULK;
+        api_schedule_read(api, pending);
+    }
 }

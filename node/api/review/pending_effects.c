@@ -148,7 +148,7 @@ static void check_remainders(struct api_effects *effects)
     if (effects->basis->may_lack_holds) {
         add_obstacle(effects, "It cannot take effect yet, because the backups of a superseded "
                               "cluster may have a legal hold that this cluster lacks. An "
-                              "administrator must run `strongroom access merge` first.");
+                              "administrator must run `strongroom takeover merge` first.");
     }
 }
 
@@ -547,7 +547,7 @@ static void add_discard(struct api_effects *effects, const Strongroom__V1__Pendi
     }
     NOTE(effects,
          "The cluster cannot read those backups. An administrator can list the losses with "
-         "`strongroom backup discard %016" PRIx64 "`, which changes nothing without --accept.",
+         "`strongroom takeover discard %016" PRIx64 "`, which changes nothing without --accept.",
          discard->cluster_id);
 }
 
@@ -561,7 +561,7 @@ static void add_merge(struct api_effects *effects, const Strongroom__V1__Pending
     if (merge->n_manifest_sha256 > 0) {
         WARN(effects, "Erasures and purges then no longer wait for the legal holds in those "
                       "backups. The cluster cannot check that none is missing here; an "
-                      "administrator can, with `strongroom access merge`.");
+                      "administrator can, with `strongroom takeover merge`.");
     }
     if (merge->n_retired_ids > 0) {
         NOTE(effects,

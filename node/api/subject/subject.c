@@ -2,9 +2,6 @@
  *
  * Serves the export of a subject. Each page is a linearizable read of one batch, so it takes turns
  * with other reads, and waits for the memory of its response.
- *
- * A page runs on a read thread. Only the loop can request moved audit entries, so a page that turns
- * out to need those is read again there, from the pages that the thread has just cached.
  */
 #include "node/api/subject/subject.h"
 
@@ -29,20 +26,6 @@ static struct export_read *read_of(struct api_pending *pending)
     return API_PENDING_STATE(pending, struct export_read);
 }
 
-/* Stands in for the loop's source on a read thread. */
-struct missing_source {
-    struct sr_moved_source source;
-    bool is_needed;
-};
-
-static void note_need(struct sr_moved_source *source, const struct sr_audit_step_request *request,
-                      struct sr_audit_step *ret)
-{
-    sr_container(source, struct missing_source, source)->is_needed = true;
-    ret->result = SR_AUDIT_STEP_IN_PROGRESS;
-    ret->position = request->position;
-}
-
 static void note_key(void *keys, struct sr_bytes key)
 {
     sr_buf_append_u32(keys, (uint32_t)key.size);
@@ -57,22 +40,14 @@ static int authorize_page(struct sr_api *api, struct api_pending *pending, struc
     return api_authorize_batch(api, pending, view, batch);
 }
 
-/* SR_AGAIN: the page must run on the loop, or is empty so far, and waits for a backup target. */
+/* SR_AGAIN: the page is empty so far, and waits for a backup target. */
 static int pack_page(struct api_pending *pending, struct sr_view *view, struct api_batch *batch)
 {
     struct export_read *read = read_of(pending);
-    struct missing_source missing = {.source = {note_need}};
-    bool lacks_source = read->moved != NULL && batch->access != NULL;
     sr_buf_wipe(&read->keys);
     SR_AUTO(sr_subject_page_wipe)
-    struct sr_subject_page page = {.on_record = note_key,
-                                   .arg = &read->keys,
-                                   .moved = lacks_source ? &missing.source : read->moved};
+    struct sr_subject_page page = {.on_record = note_key, .arg = &read->keys, .moved = read->moved};
     SR_TRY(sr_subject_export(batch->input, sr_view_store(view), view, &page, &batch->err));
-    if (missing.is_needed) {
-        batch->needs_loop = true;
-        return SR_AGAIN;
-    }
     if (page.is_waiting && page.lines.size == 0 &&
         sr_clock_monotonic_ms() < read_of(pending)->deadline_ms) {
         batch->is_waiting = true;

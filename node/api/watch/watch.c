@@ -132,7 +132,7 @@ static enum watch_permission record_watcher(struct sr_api *api, struct sr_call *
         api_audit_response(api, call, user, API_RESPONSE_OF_WATCH);
     }
     enum sr_api_error error =
-        api_accepts_puts(api) ? api_audit_await(api, call, user, &ops) : SR_API_NO_SPACE;
+        api_accepts_audited_reads(api) ? api_audit_await(api, call, user, &ops) : SR_API_NO_SPACE;
     *ret_reason = sr_api_error_text(error);
     return error == SR_API_NONE ? WATCH_DEFERRED : WATCH_REJECTED;
 }
@@ -278,6 +278,7 @@ static void *open_watches(struct sr_api *api)
     sr_list_init(&watches->streams);
     sr_list_init(&watches->blocked);
     sr_list_init(&watches->unsynced);
+    sr_list_init(&watches->on_disk);
     sr_list_init(&watches->stalled);
     watches->next.revision = 1;
     watches->notifier.mailbox = api->mailbox;
@@ -289,6 +290,9 @@ static void close_watches(void *state)
 {
     struct api_watches *watches = state;
     sr_check(sr_list_is_empty(&watches->streams));
+    if (watches->batch != NULL) { /* its thread has been joined */
+        watches->batch->kind->free(watches->batch);
+    }
     watch_index_close(&watches->index);
     sr_hashmap_close(&watches->by_id);
     sr_buf_close(&watches->packed);
@@ -337,20 +341,17 @@ static void read_with(struct api_watches *watches, struct sr_view *view)
     watches->term = info.term;
     uint64_t started_ns = sr_clock_monotonic_ns();
     watch_live_read(watches, view, started_ns + POLL_BUDGET_NS / 2);
-    uint64_t history_ns = sr_clock_monotonic_ns();
-    api_charge_work(watches->api, history_ns - started_ns);
-    while (!sr_list_is_empty(&watches->unsynced) &&
-           sr_clock_monotonic_ns() < started_ns + POLL_BUDGET_NS) {
-        watch_history_read(watches, view);
+    api_charge_work(watches->api, sr_clock_monotonic_ns() - started_ns);
+    if (watch_catch_up_is_due(watches)) {
+        watch_catch_up(watches, view, started_ns + POLL_BUDGET_NS);
     }
-    api_charge_work(watches->api, sr_clock_monotonic_ns() - history_ns);
 }
 
 static void watches_poll(struct sr_api *api)
 {
     struct api_watches *watches = watches_of(api);
     watch_check_users(watches);
-    if (!watches->has_new_events && sr_list_is_empty(&watches->unsynced)) {
+    if (!watches->has_new_events && !watch_catch_up_is_due(watches)) {
         return;
     }
     arm_notifier(watches);
@@ -368,7 +369,7 @@ static void watches_poll(struct sr_api *api)
     watch_check_users(watches);
     read_with(watches, view);
     sr_view_close(view);
-    if (watches->has_new_events || !sr_list_is_empty(&watches->unsynced)) {
+    if (watches->has_new_events || watch_catch_up_is_due(watches)) {
         api_schedule_poll(api);
     }
 }

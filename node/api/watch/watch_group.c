@@ -11,7 +11,6 @@
  * If a revision does not fit in a batch, the watchers that want its events read it alone
  * (watch_history.c).
  */
-#include "base/log.h"
 #include "node/api/watch/watch_internal.h"
 
 /* How many watchers at the front of the queue are considered for a group. */
@@ -26,8 +25,11 @@ _Static_assert(PACKED_BYTES_MAX < SR_MESSAGE_BYTES_MAX, "a message must not need
 
 /* Members and matches are counted from 1; 0 means none. */
 struct member {
-    struct watcher *watcher;
-    uint32_t next; /* in the same set */
+    const struct sr_list *link; /* of its watcher, which may have been freed */
+    struct watch_reader reader;
+    struct watch_set *set; /* in group.index */
+    uint32_t work;         /* the events that were compared with it */
+    uint32_t next;         /* in the same set */
     uint32_t first_match;
     uint32_t last_match;
     uint32_t count;         /* of matches */
@@ -43,10 +45,13 @@ struct match {
 };
 
 struct group {
-    struct api_watches *watches;
+    struct watch_batch batch;
+    struct api_watches *watches; /* only for the loop */
+    struct watch_index index;    /* of the members, because the loop's can change meanwhile */
     struct sr_event_position start;
-    struct sr_buf members; /* struct member */
-    struct sr_buf matches; /* struct match */
+    struct sr_event_position end; /* all earlier events have been read */
+    struct sr_buf members;        /* struct member */
+    struct sr_buf matches;        /* struct match */
     struct sr_buf packed;
     size_t total_bytes;
     int64_t revision;     /* of the last event that was read */
@@ -82,44 +87,56 @@ static bool can_join(const struct watcher *watcher, struct sr_view *view)
            watcher->position.revision >= sr_view_watch_revision(view);
 }
 
-static struct sr_event_position choose_start(struct api_watches *watches, struct sr_view *view)
+static struct sr_event_position choose_start(struct api_watches *watches, struct sr_list *queue,
+                                             struct sr_view *view, bool in_memory)
 {
-    struct sr_list *at = watches->unsynced.next;
+    struct sr_list *at = queue->next;
     struct sr_event_position start = sr_container(at, struct watcher, link)->position;
     watches->starts_at_oldest = !watches->starts_at_oldest;
-    for (int i = 0; watches->starts_at_oldest && i < MEMBERS_MAX && at != &watches->unsynced;
+    for (int i = 0; watches->starts_at_oldest && i < MEMBERS_MAX && at != queue;
          i++, at = at->next) {
         const struct watcher *watcher = sr_container(at, struct watcher, link);
-        if (is_before(watcher->position, start) && can_join(watcher, view)) {
+        if (is_before(watcher->position, start) && can_join(watcher, view) &&
+            (!in_memory || sr_events_are_in_memory(view, watcher->position.revision))) {
             start = watcher->position;
         }
     }
     return start;
 }
 
-static void add_members(struct group *group, struct sr_view *view)
+static void add_member(struct group *group, struct watcher *watcher)
 {
-    struct sr_list *queue = &group->watches->unsynced;
+    const struct sr_interval interval = watch_set_interval(watcher->set);
+    struct watch_set *set = watch_index_get(&group->index, &interval);
+    struct member member = {.link = &watcher->link,
+                            .reader = watch_reader_of(watcher),
+                            .set = set,
+                            .next = set->first_member};
+    sr_buf_append(&group->members, &member, sizeof(member));
+    set->first_member = member_count(group);
+    watch_batch_add(&group->batch, watcher);
+}
+
+static void add_members(struct group *group, struct sr_list *queue, struct sr_view *view)
+{
     struct sr_list *at = queue->next;
-    for (int i = 0; i < MEMBERS_MAX && at != queue; i++, at = at->next) {
+    for (int i = 0; i < MEMBERS_MAX && at != queue; i++) {
         struct watcher *watcher = sr_container(at, struct watcher, link);
+        at = at->next;
         if (!is_before(watcher->position, group->start) &&
             watcher->position.revision - group->start.revision < SR_READ_BATCH_KEYS &&
             can_join(watcher, view)) {
-            struct member member = {.watcher = watcher, .next = watcher->set->first_member};
-            sr_buf_append(&group->members, &member, sizeof(member));
-            watcher->set->first_member = member_count(group);
-            api_add_work(watcher_identity(watcher), SR_READ_BATCH_KEYS);
+            add_member(group, watcher);
         }
     }
 }
 
-/* ---- Reading ---- */
+/* ---- Reading, on any thread ---- */
 
 static void note_members(void *arg, struct watch_set *set)
 {
-    api_add_work(set->identity, 1);
-    *(bool *)arg |= set->first_member != 0;
+    (void)set;
+    *(bool *)arg = true;
 }
 
 static bool is_watched(const void *arg, struct sr_bytes key)
@@ -167,16 +184,16 @@ static void match_set(void *arg, struct watch_set *set)
     for (uint32_t number = set->first_member; number != 0 && search->status == SR_OK;
          number = member_at(group, number)->next) {
         struct member *member = member_at(group, number);
-        const struct watcher *watcher = member->watcher;
-        api_add_work(watcher_identity(watcher), 1);
-        if (!is_before(watcher->position, after) || !watcher_wants(watcher, search->event)) {
+        const struct watch_reader *reader = &member->reader;
+        member->work++;
+        if (!is_before(reader->position, after) || !watch_reader_wants(reader, search->event)) {
             continue;
         }
-        struct match *match = &search->packed[watcher->with_previous];
+        struct match *match = &search->packed[reader->with_previous];
         if (match->size == 0) {
             match->offset = (uint32_t)group->packed.size;
-            search->status = sr_event_iter_pack(search->iter, &group->packed,
-                                                watcher->with_previous, search->err);
+            search->status = sr_event_iter_pack(search->iter, &group->packed, reader->with_previous,
+                                                search->err);
             match->size = (uint32_t)group->packed.size - match->offset;
         }
         if (match->size > 0) { /* a response without events would count as progress */
@@ -210,7 +227,7 @@ static int read_events(struct group *group, struct sr_event_iter *iter,
         }
         group->revision = event.revision;
         struct search search = {.group = group, .iter = iter, .event = &event, .err = err};
-        watch_index_match(&group->watches->index, event.key, match_set, &search);
+        watch_index_match(&group->index, event.key, match_set, &search);
         if (search.status != SR_OK) {
             return search.status;
         }
@@ -218,14 +235,24 @@ static int read_events(struct group *group, struct sr_event_iter *iter,
     return SR_OK;
 }
 
+static int read_group(struct watch_batch *batch, struct sr_view *view, struct sr_err *err)
+{
+    struct group *group = sr_container(batch, struct group, batch);
+    const struct sr_event_filter filter = {is_watched, &group->index};
+    SR_AUTO_PTR(sr_event_iter_close)
+    struct sr_event_iter *iter = sr_event_iter_open(view, group->start, &filter);
+    SR_TRY(read_events(group, iter, &group->end, err));
+    group->ends_in_subject = group->end.sub > 0 && sr_event_iter_next_key(iter).size > 0;
+    return SR_OK;
+}
+
 /* ---- Delivering ---- */
 
 /* Sends the first @count matches of @member. False: the client cannot receive them yet. */
-static bool send_matches(struct group *group, const struct member *member, uint32_t count,
-                         int64_t view_revision)
+static bool send_matches(struct group *group, const struct member *member, struct watcher *watcher,
+                         uint32_t count, int64_t view_revision)
 {
     struct api_watches *watches = group->watches;
-    struct watcher *watcher = member->watcher;
     if (watch_is_blocked(watcher->stream, watcher)) {
         return false;
     }
@@ -243,11 +270,11 @@ static bool send_matches(struct group *group, const struct member *member, uint3
     return true;
 }
 
-/* Sends @member its complete revisions before @end, and advances it. */
-static void deliver(struct group *group, const struct member *member, struct sr_event_position end,
+/* Sends the @watcher of @member its complete revisions, and advances it. */
+static void deliver(struct group *group, const struct member *member, struct watcher *watcher,
                     int64_t view_revision)
 {
-    struct watcher *watcher = member->watcher;
+    struct sr_event_position end = group->end;
     uint32_t count = member->count;
     if (count > 0 && member->revision == end.revision) { /* that revision may have more events */
         count = member->earlier_count;
@@ -260,7 +287,7 @@ static void deliver(struct group *group, const struct member *member, struct sr_
         watcher->reads_alone =
             end.revision == group->start.revision && watcher->position.revision == end.revision;
     }
-    if (count > 0 && !send_matches(group, member, count, view_revision)) {
+    if (count > 0 && !send_matches(group, member, watcher, count, view_revision)) {
         watcher_set_unsynced(group->watches, watcher); /* it waits for its client */
         return;
     }
@@ -275,30 +302,54 @@ static void deliver(struct group *group, const struct member *member, struct sr_
     }
 }
 
-void watch_group_read(struct api_watches *watches, struct sr_view *view)
+static void deliver_group(struct watch_batch *batch, int64_t view_revision)
 {
-    struct group group = {.watches = watches, .start = choose_start(watches, view)};
-    add_members(&group, view);
-    struct sr_err err = {0};
-    struct sr_event_position end = group.start;
-    const struct sr_event_filter filter = {is_watched, &watches->index};
-    struct sr_event_iter *iter = sr_event_iter_open(view, group.start, &filter);
-    int status = read_events(&group, iter, &end, &err);
-    group.ends_in_subject = end.sub > 0 && sr_event_iter_next_key(iter).size > 0;
-    sr_event_iter_close(iter);
-    if (status != SR_OK) {
-        sr_log(SR_LOG_ERROR, "api", "failed to read watch events", "reason=\"%s\"", err.text);
-    }
-    for (uint32_t number = 1; number <= member_count(&group); number++) {
-        const struct member *member = member_at(&group, number);
-        member->watcher->set->first_member = 0;
-        if (status == SR_OK) {
-            deliver(&group, member, end, sr_view_revision(view));
-        } else {
-            watcher_stall(watches, member->watcher); /* the next tick fails all calls */
+    struct group *group = sr_container(batch, struct group, batch);
+    /* The list has the remaining watchers in the order of their members. */
+    struct sr_list *at = batch->watchers.next;
+    for (uint32_t number = 1; number <= member_count(group); number++) {
+        const struct member *member = member_at(group, number);
+        if (member->link == at) {
+            struct watcher *watcher = sr_container(at, struct watcher, link);
+            at = at->next;
+            deliver(group, member, watcher, view_revision);
         }
     }
-    sr_buf_close(&group.members);
-    sr_buf_close(&group.matches);
-    sr_buf_wipe(&group.packed);
+}
+
+/* Canceled watchers count too, or canceling would evade the share. */
+static void charge_group(const struct watch_batch *batch)
+{
+    const struct group *group = (const void *)batch;
+    for (uint32_t number = 1; number <= member_count(group); number++) {
+        const struct member *member = member_at(group, number);
+        api_add_work(member->reader.identity, SR_READ_BATCH_KEYS + member->work);
+    }
+}
+
+static void free_group(struct watch_batch *batch)
+{
+    struct group *group = sr_container(batch, struct group, batch);
+    for (uint32_t number = 1; number <= member_count(group); number++) {
+        watch_index_release(&group->index, member_at(group, number)->set);
+    }
+    watch_index_close(&group->index);
+    sr_buf_close(&group->members);
+    sr_buf_close(&group->matches);
+    sr_buf_wipe(&group->packed);
+    sr_free(group);
+}
+
+struct watch_batch *watch_group_batch(struct api_watches *watches, struct sr_list *queue,
+                                      struct sr_view *view, bool in_memory)
+{
+    static const struct watch_batch_kind kind = {
+        .read = read_group, .deliver = deliver_group, .charge = charge_group, .free = free_group};
+    struct group *group = sr_zalloc(sizeof(*group));
+    group->watches = watches;
+    group->start = group->end = choose_start(watches, queue, view, in_memory);
+    watch_batch_init(&group->batch, &kind, group->start.revision);
+    watch_index_init(&group->index);
+    add_members(group, queue, view);
+    return &group->batch;
 }

@@ -16,7 +16,7 @@ struct watch_set {
     struct api_identity *identity; /* of its newest watcher; pays for finding the set */
     uint32_t references;           /* all watchers, live or not */
     uint32_t key_size;             /* 0 for a range */
-    uint32_t first_member;         /* watch_group.c, while it reads a batch */
+    uint32_t first_member;         /* only in the index of a group (watch_group.c) */
 };
 
 struct watch_index {

@@ -10,6 +10,9 @@
  * history in groups (watch_group.c), and very large revisions alone (watch_history.c). No events
  * are queued: a watcher is only a position in the history, so a slow one uses no memory and delays
  * no other.
+ *
+ * The loop reads only events that are in memory. A read thread reads the others, one batch at a
+ * time (watch_catch_up.c).
  */
 #ifndef SR_NODE_API_WATCH_WATCH_INTERNAL_H
 #define SR_NODE_API_WATCH_WATCH_INTERNAL_H
@@ -50,7 +53,7 @@ struct watch_stream {
 
 enum watcher_state {
     WATCHER_LIVE,     /* in set.live */
-    WATCHER_UNSYNCED, /* in watches.unsynced or watches.stalled */
+    WATCHER_UNSYNCED, /* in watches.unsynced, on_disk, or stalled, or in a batch */
     WATCHER_WAITING,  /* in stream.waiting */
     WATCHER_ABORTED   /* canceled by the server; its ID stays in use until the client cancels it */
 };
@@ -93,6 +96,29 @@ struct watch_match {
     bool is_first;
 };
 
+/* One batch of history, as the first field of a struct of its kind. It has copies of what it needs
+ * of its watchers, because those can be canceled while a thread reads it. */
+struct watch_batch {
+    struct api_read_task task;
+    const struct watch_batch_kind *kind;
+    /* Only for the loop: watcher.link of its watchers. Any change of state removes one. */
+    struct sr_list watchers;
+    int64_t revision;  /* the oldest position of those */
+    bool is_compacted; /* that was compacted before the batch could be read */
+    int status;        /* of kind->read */
+    struct sr_err err;
+};
+
+struct watch_batch_kind {
+    /* Any thread. An error means that the store has failed. */
+    int (*read)(struct watch_batch *batch, struct sr_view *view, struct sr_err *err);
+    /* Sends the events to the remaining watchers, and removes those that advance or wait. The
+     * current view, which may be newer than that of `read`, has @view_revision. */
+    void (*deliver)(struct watch_batch *batch, int64_t view_revision);
+    void (*charge)(const struct watch_batch *batch); /* calls api_add_work for all its watchers */
+    void (*free)(struct watch_batch *batch);
+};
+
 #define WATCH_REJECTION_MAX 128
 
 struct api_watches {
@@ -102,10 +128,12 @@ struct api_watches {
     struct sr_list streams;
     struct sr_list blocked;
     struct sr_list unsynced;
-    struct sr_list stalled;  /* unsynced, and waiting for long_read to finish */
-    bool starts_at_oldest;   /* alternates: see watch_group.c */
-    uint64_t term;           /* for the headers of this iteration */
-    uint64_t access_updates; /* sr_access_updates when the watchers were last checked */
+    struct sr_list on_disk;    /* unsynced, and waiting for a read thread */
+    struct watch_batch *batch; /* the one of a read thread; NULL: none */
+    struct sr_list stalled;    /* unsynced, and waiting for long_read to finish */
+    bool starts_at_oldest;     /* alternates: see watch_group.c */
+    uint64_t term;             /* for the headers of this iteration */
+    uint64_t access_updates;   /* sr_access_updates when the watchers were last checked */
     char rejection[WATCH_REJECTION_MAX];
 
     /* The reader for live watchers. */
@@ -127,6 +155,7 @@ struct api_watches {
     struct {
         const struct watcher *watcher; /* NULL: none */
         struct sr_buf body;
+        size_t events; /* in the body */
         struct sr_event_position next;
         struct sr_buf next_key;
     } long_read;
@@ -197,18 +226,68 @@ static inline bool watcher_is_synced(const struct watcher *watcher, int64_t revi
            watcher->position.revision <= revision + !watcher->is_future;
 }
 
+/* ---- watch_catch_up.c ---- */
+
+/* Whether watch_catch_up has anything to do. */
+bool watch_catch_up_is_due(const struct api_watches *watches);
+/* Reads and delivers history for unsynced watchers, until @deadline_ns, and charges the time. They
+ * must have been authorized after @view was opened. */
+void watch_catch_up(struct api_watches *watches, struct sr_view *view, uint64_t deadline_ns);
+
 /* ---- watch_history.c ---- */
 
 /* A message with past events gets no further revision once it has this size. */
 #define WATCH_HISTORY_MESSAGE_BYTES ((size_t)64 * 1024)
 
-/* Reads one batch for unsynced watchers. There must be one. */
-void watch_history_read(struct api_watches *watches, struct sr_view *view);
+/* Returns a batch for @watcher, which reads alone. No other watcher may have long_read. */
+struct watch_batch *watch_history_batch(struct api_watches *watches, struct watcher *watcher);
 
 /* ---- watch_group.c ---- */
 
-/* Reads one batch for a group. The first unsynced watcher must be able to join one. */
-void watch_group_read(struct api_watches *watches, struct sr_view *view);
+/* Returns a batch for a group from @queue, whose first watcher must be able to join one. With
+ * @in_memory, that watcher's events must be in memory, and those of the batch are too. */
+struct watch_batch *watch_group_batch(struct api_watches *watches, struct sr_list *queue,
+                                      struct sr_view *view, bool in_memory);
+
+/* Initializes @batch, without watchers. */
+static inline void watch_batch_init(struct watch_batch *batch, const struct watch_batch_kind *kind,
+                                    int64_t revision)
+{
+    *batch = (struct watch_batch){.kind = kind, .revision = revision};
+    sr_list_init(&batch->watchers);
+}
+
+static inline void watch_batch_add(struct watch_batch *batch, struct watcher *watcher)
+{
+    sr_list_remove(&watcher->link);
+    sr_list_append(&batch->watchers, &watcher->link);
+}
+
+/* What a batch copies of a watcher. */
+struct watch_reader {
+    struct api_identity *identity; /* it outlives the watcher; only for the loop */
+    struct sr_event_position position;
+    bool with_previous;
+    bool fragments;
+    bool no_puts;
+    bool no_deletes;
+};
+
+static inline struct watch_reader watch_reader_of(const struct watcher *watcher)
+{
+    return (struct watch_reader){.identity = watcher_identity(watcher),
+                                 .position = watcher->position,
+                                 .with_previous = watcher->with_previous,
+                                 .fragments = watcher->fragments,
+                                 .no_puts = watcher->no_puts,
+                                 .no_deletes = watcher->no_deletes};
+}
+
+static inline bool watch_reader_wants(const struct watch_reader *reader,
+                                      const struct sr_watch_event *event)
+{
+    return event->is_delete ? !reader->no_deletes : !reader->no_puts;
+}
 
 static inline bool watcher_wants(const struct watcher *watcher, const struct sr_watch_event *event)
 {

@@ -2,8 +2,8 @@
  *
  * Detects a rollback of all disks, after which the target has subjects unknown to this cluster, so
  * that none of its objects may be deleted. A rollback is detectable only until the cluster passes
- * the old index and revision, so the uploader writes a hold: an object whose name is all zeros,
- * which an operator must delete.
+ * the old index and revision, so the uploader writes a rollback notice: an object whose name is all
+ * zeros, which an operator must delete.
  */
 #include <string.h>
 
@@ -62,12 +62,13 @@ static int catch_up(const struct sr_key_round *round, struct sr_err *err)
                : sr_err_set(err, SR_AGAIN, "this member is lagging");
 }
 
-/* Writes a hold if the target is ahead of the cluster. @index: the highest in the object names. */
+/* Writes a rollback notice if the target is ahead of the cluster. @index: the highest in the object
+ * names. */
 static int check_history(struct sr_key_round *round, uint64_t index, struct sr_err *err)
 {
     static const char text[] = "The cluster was rolled back: see docs/operations/erasure.md.\n";
     struct sr_key_uploader *uploader = round->uploader;
-    struct sr_subject_keys_name hold = {.lineage = round->desired.lineage};
+    struct sr_subject_keys_name notice = {.folder_id = round->desired.folder_id};
     int64_t revision = 0;
     if (!uploader->history_checked) {
         SR_TRY(find_max_revision(round, &revision, err));
@@ -76,9 +77,9 @@ static int check_history(struct sr_key_round *round, uint64_t index, struct sr_e
         SR_TRY(catch_up(round, err));
     }
     if (!has_reached(round, index, revision)) {
-        round->is_held = true;
-        sr_subject_keys_name(&hold);
-        SR_TRY(sr_target_put_bytes(round->key_target, hold.text, text, strlen(text),
+        round->is_rolled_back = true;
+        sr_subject_keys_name(&notice);
+        SR_TRY(sr_target_put_bytes(round->key_target, notice.text, text, strlen(text),
                                    &(struct sr_target_put_options){.replace = true}, err));
     }
     uploader->history_checked = true;
@@ -90,10 +91,10 @@ int sr_round_check_history(struct sr_key_round *round, struct sr_err *err)
     uint64_t index = 0;
     for (size_t i = 0; i < round->list.count; i++) {
         const struct sr_subject_keys_name *name = &round->list.names[i];
-        round->is_held |= name->cluster_id == 0;
+        round->is_rolled_back |= name->cluster_id == 0;
         if (name->cluster_id == round->desired.cluster_id && name->index > index) {
             index = name->index;
         }
     }
-    return index > 0 && !round->is_held ? check_history(round, index, err) : SR_OK;
+    return index > 0 && !round->is_rolled_back ? check_history(round, index, err) : SR_OK;
 }

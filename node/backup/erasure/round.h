@@ -6,7 +6,7 @@
  *
  *   subject_keys.c  finds or uploads the newest head, and reports the result
  *   history.c       detects that the target is ahead of the cluster
- *   sweep.c         deletes the objects that the newest head replaces
+ *   removal.c       deletes the objects that the newest head replaces
  */
 #ifndef SR_NODE_BACKUP_ERASURE_ROUND_H
 #define SR_NODE_BACKUP_ERASURE_ROUND_H
@@ -28,13 +28,13 @@ struct sr_key_round {
     bool thorough;
     bool is_superseded;
     bool is_last;
-    bool must_purge;          /* an erasure waits for this round */
-    bool awaits_witnesses;    /* an erasure is not witnessed, so the oldest head stays */
-    uint32_t kept_epoch;      /* of that head; 0: none stays */
-    bool is_held;             /* rollback or clone detected: nothing is deleted */
-    bool is_deferred;         /* an erasure waits, but the backoff prevents a purge */
+    bool must_remove_versions; /* an erasure waits for this round */
+    bool awaits_witnesses;     /* an erasure is not witnessed, so the oldest head stays */
+    uint32_t kept_epoch;       /* of that head; 0: none stays */
+    bool is_rolled_back;       /* rollback or clone detected: nothing is deleted */
+    bool is_deferred; /* an erasure waits, but the backoff prevents the removal of versions */
     bool is_listing_rejected; /* as by Cloud Storage for days after soft delete is turned off */
-    struct sr_undeletable undeletable; /* what the purge has found */
+    struct sr_undeletable undeletable; /* what the removal has found */
     const Strongroom__ErasureState *erasure_state;
     struct sr_key_holders holders; /* before the target was listed */
     struct sr_backup_secret *secret;
@@ -103,15 +103,15 @@ static inline bool is_excessive(const struct sr_key_round *round, uint64_t until
            until_ms > bound_ms + (round->lock_ms > 0 ? SR_LOCK_SKEW_MS : 0);
 }
 
-/* history.c: sets round->is_held from the names in round->list. Returns SR_AGAIN or the target's
- * error. */
+/* history.c: sets round->is_rolled_back from the names in round->list. Returns SR_AGAIN or the
+ * target's error. */
 int sr_round_check_history(struct sr_key_round *round, struct sr_err *err);
 
-/* sweep.c: returns an object that uploader->stored replaces, and that no lock keeps, or NULL.
+/* removal.c: returns an object that uploader->stored replaces, and that no lock keeps, or NULL.
  * round->list must be that of @target. */
 const struct sr_subject_keys_name *sr_round_find_older(const struct sr_key_round *round,
                                                        const struct sr_target *target);
 /* Removes those. What stays, or may, is a @problem. */
-void sr_round_sweep(struct sr_key_round *round, struct sr_err *problem);
+void sr_round_remove_replaced(struct sr_key_round *round, struct sr_err *problem);
 
 #endif

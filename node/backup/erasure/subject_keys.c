@@ -3,6 +3,8 @@
  * Uploads the subject keys. Each round compares the target with one point of this node's state.
  * Members with different recovery keys each maintain their own object, so that no single
  * configuration decides which keys can restore.
+ *
+ * In docs/erasure-path.md, which follows an erasure through all folders, this is part of step 6.
  */
 #include "node/backup/erasure/subject_keys.h"
 
@@ -33,11 +35,11 @@ static int superseded(struct sr_key_round *round, struct sr_err *err)
     return sr_err_set(err, SR_AGAIN, "keys changed during the upload");
 }
 
-/* Fill round->list, and set round->is_held. Returns SR_AGAIN or the target's error. */
+/* Fill round->list, and set round->is_rolled_back. Returns SR_AGAIN or the target's error. */
 static int round_list(struct sr_key_round *round, struct sr_err *err)
 {
     struct sr_key_target to = key_target_of(round, round->key_target);
-    SR_TRY(sr_subject_keys_list(round->key_target, round->desired.lineage, &round->list, err));
+    SR_TRY(sr_subject_keys_list(round->key_target, round->desired.folder_id, &round->list, err));
     sr_page_cache_keep_listed(&round->uploader->pages, &to, &round->list);
     round->uploader->is_crowded = round->list.count >= CROWDED_COUNT;
     return sr_round_check_history(round, err);
@@ -108,7 +110,7 @@ static int start_round(struct sr_key_round *round, struct sr_err *err)
     round->undeletable.state = round->erasure_state;
     round->undeletable.stored = &round->uploader->stored;
     sr_fingerprint(round->secret->public_key, round->fingerprint);
-    round->desired.lineage = round->erasure_state->lineage;
+    round->desired.folder_id = round->erasure_state->lineage;
     round->desired.cluster_id = context->cluster_id;
     round->desired.key_tag =
         (uint64_t)sr_get_u32(context->recovery_keys_id) << 32 |
@@ -163,7 +165,7 @@ static int find_newest(struct sr_key_round *round, struct sr_err *err)
         const struct sr_subject_keys_name *name = &round->list.names[i - 1];
         if (name->page != SR_SUBJECT_HEAD || !round_owns(round, name) ||
             name->point.epoch < round->desired.point.epoch ||
-            (round->is_held &&
+            (round->is_rolled_back &&
              (name->key_tag != round->desired.key_tag || name->index > round->desired.index))) {
             continue;
         }
@@ -265,13 +267,13 @@ static int upload_keys(struct sr_key_round *round, struct sr_err *err)
 
 /* ---- Waiting for locks and soft delete ---- */
 
-/* Whether a purge would probably repeat what the status already shows. A new erasure ends the
- * backoff, and so does another error in the status, which only a purge can clear. */
+/* Whether removing versions would probably repeat what the status already shows. A new erasure ends
+ * the backoff, and so does another error in the status, which only that removal can clear. */
 static bool is_backing_off(const struct sr_key_uploader *uploader,
                            const Strongroom__ErasureState *state,
                            const struct sr_key_holders *holders)
 {
-    const struct sr_purge_backoff *backoff = &uploader->backoff;
+    const struct sr_listing_backoff *backoff = &uploader->backoff;
     const char *error = sr_erasure_target(state, uploader->config->name)->error;
     return backoff->until_ns != 0 && sr_clock_monotonic_ns() < backoff->until_ns &&
            backoff->erasures == state->erasures && backoff->on_members == holders->on_members &&
@@ -280,7 +282,7 @@ static bool is_backing_off(const struct sr_key_uploader *uploader,
 
 static void back_off(const struct sr_key_round *round, const struct sr_err *reason)
 {
-    struct sr_purge_backoff *backoff = &round->uploader->backoff;
+    struct sr_listing_backoff *backoff = &round->uploader->backoff;
     uint64_t first_ns = round->uploader->context->config->claim_timeout_ms * UINT64_C(1000000) / 2;
     if (backoff->erasures != round->erasure_state->erasures) {
         backoff->doublings = 0;
@@ -299,10 +301,10 @@ static void back_off(const struct sr_key_round *round, const struct sr_err *reas
     backoff->until_ns = sr_clock_monotonic_ns() + pause_ns;
 }
 
-/* Decides whether the round purges. That usually waits until no member has the erased key. But only
- * a purge accounts for locked and soft-deleted copies, and the target would meanwhile claim to have
- * destroyed it. */
-static void plan_purge(struct sr_key_round *round)
+/* Decides whether the round removes all versions of old objects. That usually waits until no member
+ * has the erased key. But only that removal accounts for locked and soft-deleted copies, and the
+ * target would meanwhile claim to have destroyed it. */
+static void plan_version_removal(struct sr_key_round *round)
 {
     const struct sr_key_uploader *uploader = round->uploader;
     const Strongroom__ErasureState *state = round->erasure_state;
@@ -315,7 +317,7 @@ static void plan_purge(struct sr_key_round *round)
          sr_erasure_target(state, uploader->config->name)->destroyed < state->erasures);
     round->is_deferred =
         is_needed && !round->thorough && is_backing_off(uploader, state, &round->holders);
-    round->must_purge = is_needed && !round->is_deferred;
+    round->must_remove_versions = is_needed && !round->is_deferred;
 }
 
 /* ---- Reporting ---- */
@@ -366,7 +368,7 @@ static void report(const struct sr_key_round *round, struct sr_err problem)
     const Strongroom__ErasureTarget *known = sr_erasure_target(now, uploader->config->name);
     Strongroom__ErasureTarget target = *known;
     if (problem.status == SR_OK &&
-        (round->is_deferred || (round->undeletable.waiting > 0 && !round->must_purge) ||
+        (round->is_deferred || (round->undeletable.waiting > 0 && !round->must_remove_versions) ||
          (round->awaits_witnesses && sr_undeletable_is_reason(known->error)))) {
         return; /* the round has not looked for the copies that the status names */
     }
@@ -413,7 +415,7 @@ static void check_needed(struct sr_key_round *round)
     struct sr_key_target to = key_target_of(round, round->key_target);
     char needed[SR_TARGET_NAME_MAX];
     sr_subject_keys_needed(&to, needed);
-    if (!round->is_held && strcmp(round->uploader->stored.text, needed) < 0) {
+    if (!round->is_rolled_back && strcmp(round->uploader->stored.text, needed) < 0) {
         sr_subject_keys_report_loss(&to, &round->uploader->pages);
     }
 }
@@ -423,13 +425,13 @@ static int update_target(struct sr_key_round *round, struct sr_err *problem, str
 {
     SR_TRY(start_round(round, err));
     SR_TRY(record_location(round, err));
-    plan_purge(round);
+    plan_version_removal(round);
     SR_TRY(find_newest(round, err));
     check_needed(round);
     if (!is_up_to_date(round) && strcmp(round->uploader->stored.text, round->desired.text) < 0) {
         SR_TRY(upload_keys(round, err));
     }
-    sr_round_sweep(round, problem);
+    sr_round_remove_replaced(round, problem);
     return is_up_to_date(round) ? SR_OK : superseded(round, err);
 }
 

@@ -21,7 +21,7 @@
 
 /* Spaces out the listings of all versions while erasures wait for a lock or soft delete, which
  * takes days. */
-struct sr_purge_backoff {
+struct sr_listing_backoff {
     struct sr_err reason; /* what the last listing has found */
     uint64_t erasures;    /* their number at that time */
     uint64_t on_members;  /* likewise, as in struct sr_key_holders */
@@ -50,7 +50,7 @@ struct sr_key_uploader {
     bool history_checked;  /* for backups that are ahead of this cluster */
     uint32_t seen_epoch;   /* of the last successful round */
     uint64_t due_ns;       /* when this member starts a pending upload; 0: none is pending */
-    struct sr_purge_backoff backoff;
+    struct sr_listing_backoff backoff;
 };
 
 /* Releases what @uploader has allocated. */

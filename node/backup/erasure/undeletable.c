@@ -2,6 +2,8 @@
  *
  * Relates the heads that stay to erasures by the epoch and the log index in their names. In case of
  * doubt, a head counts as having the erased key.
+ *
+ * In docs/erasure-path.md, which follows an erasure through all folders, this is part of step 6.
  */
 #include "node/backup/erasure/undeletable.h"
 
@@ -52,7 +54,7 @@ void sr_undeletable_add(void *arg, const struct sr_subject_keys_name *name)
 {
     struct sr_undeletable *found = arg;
     /* The epochs of another cluster prove nothing, and neither do those of a history that was lost
-     * in a rollback. The operator deletes that history together with its hold, which has the
+     * in a rollback. The operator deletes that history together with its notice, which has the
      * cluster ID 0, and so stands for it here. A former location is a key holder until it is empty.
      */
     bool is_comparable = !found->is_former_location &&

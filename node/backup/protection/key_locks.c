@@ -94,7 +94,7 @@ static void renew_unverified(struct key_renewal *renewal)
         return;
     }
     /* A listing that has failed halfway is still better than none. */
-    (void)sr_subject_keys_list_readable(renewal->to.target, needed.lineage, &renewal->list,
+    (void)sr_subject_keys_list_readable(renewal->to.target, needed.folder_id, &renewal->list,
                                         &ignored);
     for (size_t i = 0; i < renewal->list.count; i++) {
         const struct sr_subject_keys_name *name = &renewal->list.names[i];

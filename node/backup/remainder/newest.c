@@ -65,7 +65,7 @@ static void name_of(const struct sr_object_parts *parts, char ret[SR_OBJECT_NAME
 }
 
 /* Gives @found a substitute digest. No takeover has inherited it, so the object is a remainder. It
- * is the same in every survey, so `strongroom backup discard` can cover it. */
+ * is the same in every survey, so `strongroom takeover discard` can cover it. */
 static int use_digest_of_name(struct found *found, struct sr_err *err)
 {
     char name[SR_OBJECT_NAME_BYTES_MAX];

@@ -48,6 +48,7 @@ void sr_superseded_init(struct sr_superseded *superseded, char *target, uint64_t
 void sr_superseded_close(struct sr_superseded *superseded)
 {
     sr_buf_close(&superseded->full);
+    sr_buf_close(&superseded->full_manifests);
 }
 
 /* ---- Listing ---- */
@@ -56,6 +57,19 @@ struct listing {
     struct sr_superseded *superseded;
     struct sr_manifest_names *names;
 };
+
+/* The object's time stands in for the start of the backup, which only the content of its manifest
+ * has. */
+static void add_full(struct sr_buf *list, const struct sr_object_parts *parts,
+                     const struct sr_target_object *object)
+{
+    struct sr_retained full = {.sequence = parts->sequence,
+                               .revision = parts->revision,
+                               .started_ms = object->modified_ms};
+    if (parts->kind == SR_ARCHIVE_FULL && list->size < FULL_BACKUPS_MAX * sizeof(full)) {
+        sr_buf_append(list, &full, sizeof(full));
+    }
+}
 
 static int add_to_listing(void *arg, const struct sr_target_object *object, struct sr_err *err)
 {
@@ -77,18 +91,16 @@ static int add_to_listing(void *arg, const struct sr_target_object *object, stru
     if (parts.type == SR_OBJECT_MANIFEST) {
         sr_manifest_names_add(listing->names, &parts);
         entry->revision = parts.revision > entry->revision ? parts.revision : entry->revision;
+        if (object->size > 0) {
+            add_full(&superseded->full_manifests, &parts, object);
+        }
         return SR_OK;
     }
     /* Backups are counted by their archives, so one whose deletion was interrupted after the
-     * manifest is found again. The object's time stands in for the start of the backup, which only
-     * its manifest has. */
-    struct sr_retained full = {
-        .sequence = parts.sequence, .revision = parts.revision, .started_ms = object->modified_ms};
+     * manifest is found again. */
     entry->backups++;
     superseded->incrementals += parts.kind != SR_ARCHIVE_FULL;
-    if (parts.kind == SR_ARCHIVE_FULL && superseded->full.size < FULL_BACKUPS_MAX * sizeof(full)) {
-        sr_buf_append(&superseded->full, &full, sizeof(full));
-    }
+    add_full(&superseded->full, &parts, object);
     return SR_OK;
 }
 
@@ -113,6 +125,7 @@ int sr_superseded_list(const struct sr_survey_task *task, const Strongroom__Back
     (void)snprintf(prefix, sizeof(prefix), "%016" PRIx64 "/", entry->cluster_id);
     /* A survey lists a cluster again after deleting, and must not count its backups twice. */
     sr_buf_clear(&superseded->full);
+    sr_buf_clear(&superseded->full_manifests);
     superseded->incrementals = entry->backups = entry->n_newest = 0;
     entry->revision = 0;
     /* The time stays after the last backup has expired, to show that there were some. The survey
@@ -128,18 +141,18 @@ int sr_superseded_list(const struct sr_survey_task *task, const Strongroom__Back
 /* ---- Subject keys ---- */
 
 /* Deletes the subject keys that @cluster_id has stored. The uploader of this cluster's keys
- * verifies afterward that no version is left. @lineage identifies the keys that this cluster shares
- * with those that it was restored or recovered from, so the keys of an unrelated store are not
- * touched. A locked object is skipped, and raises @until_ms to the expiry of its lock. */
-static int delete_keys(struct sr_target *target, uint64_t lineage, uint64_t cluster_id,
+ * verifies afterward that no version is left. @folder_id identifies the keys that this cluster
+ * shares with those that it was restored or recovered from, so the keys of an unrelated store are
+ * not touched. A locked object is skipped, and raises @until_ms to the expiry of its lock. */
+static int delete_keys(struct sr_target *target, uint64_t folder_id, uint64_t cluster_id,
                        uint64_t *until_ms, struct sr_err *err)
 {
     SR_AUTO(sr_subject_keys_list_close) struct sr_subject_keys_list list = {0};
     struct sr_err ignored = {0};
     /* In a versioned bucket, a key can remain as an old version that an ordinary listing omits. But
      * not every target allows versions to be listed. */
-    if (sr_subject_keys_list_versions(target, lineage, &list, NULL, NULL, &ignored) != SR_OK) {
-        SR_TRY(sr_subject_keys_list(target, lineage, &list, err));
+    if (sr_subject_keys_list_versions(target, folder_id, &list, NULL, NULL, &ignored) != SR_OK) {
+        SR_TRY(sr_subject_keys_list(target, folder_id, &list, err));
     }
     for (size_t i = 0; i < list.count; i++) {
         if (list.names[i].cluster_id == cluster_id) {

@@ -30,7 +30,7 @@
 #include "proto/command.h"
 #include "proto/message.h"
 #include "storage/backup/subject_keys.h"
-#include "storage/backup/takeover/hidden.h"
+#include "storage/backup/takeover/delete_markers.h"
 #include "storage/target/deletion_check.h"
 
 #define MS_NS UINT64_C(1000000)
@@ -61,6 +61,8 @@ void sr_survey_close(struct sr_survey_task *task)
     sr_target_close(task->target);
     sr_target_close(task->separate_target);
     task->target = task->separate_target = NULL;
+    sr_buf_close(&task->expected);
+    task->expected = (struct sr_buf){0};
 }
 
 /* ---- Finding the clusters ---- */
@@ -78,8 +80,8 @@ struct survey {
     /* Whether check_deletion has run. It reads the target, so it runs at most once in a survey. */
     bool is_checked;
     struct sr_err rejection; /* the result of that */
-    /* Subject keys are left that should be deleted. Erasures wait for that, so the next survey is
-     * due soon. */
+    /* The next survey is due soon: subject keys are left that should be deleted, for which erasures
+     * wait, or the loss of a backup must be confirmed. */
     bool must_retry;
     /* Only for has_late_keys, which runs too often to list a week of soft-deleted copies. */
     bool skips_soft_deleted;
@@ -153,7 +155,7 @@ static void add_soft_deleted(void *arg, const struct sr_subject_keys_name *name)
     }
 }
 
-static int add_key_holders_at(struct survey *survey, struct sr_target *target, uint64_t lineage,
+static int add_key_holders_at(struct survey *survey, struct sr_target *target, uint64_t folder_id,
                               struct sr_err *err)
 {
     SR_AUTO(sr_subject_keys_list_close) struct sr_subject_keys_list list = {0};
@@ -162,10 +164,10 @@ static int add_key_holders_at(struct survey *survey, struct sr_target *target, u
     /* In a versioned bucket, a key can remain as an old version that an ordinary listing omits. But
      * not every target allows versions to be listed. */
     if ((may_keep_copies && survey->skips_soft_deleted) ||
-        sr_subject_keys_list_versions(target, lineage, &list, add_soft_deleted, survey, &cause) !=
+        sr_subject_keys_list_versions(target, folder_id, &list, add_soft_deleted, survey, &cause) !=
             SR_OK) {
         survey->unverified = may_keep_copies ? cause : survey->unverified;
-        SR_TRY(sr_subject_keys_list(target, lineage, &list, err));
+        SR_TRY(sr_subject_keys_list(target, folder_id, &list, err));
     }
     for (size_t i = 0; i < list.count; i++) {
         struct sr_superseded *holder = add_cluster(survey, list.names[i].cluster_id);
@@ -177,7 +179,7 @@ static int add_key_holders_at(struct survey *survey, struct sr_target *target, u
 }
 
 /* Adds the other clusters that have stored this one's subject keys. With epoch 0, the erasure state
- * is not initialized, and has no lineage (the ID under which the keys are stored) to look for. */
+ * is not initialized, and has no folder of subject keys to look for. */
 static int add_key_holders(struct survey *survey, struct sr_err *err)
 {
     const struct sr_survey_task *task = survey->task;
@@ -213,8 +215,9 @@ static int find_clusters(struct survey *survey, struct sr_err *err)
     for (size_t i = 0; i < announced.count; i++) {
         add_announced(survey, &announced.list[i]);
     }
-    SR_TRY(sr_hidden_each_omitted(task->target, sr_backup_generation(task->context).store_id,
-                                  &announced, add_announced, survey, err));
+    SR_TRY(sr_delete_markers_each_omitted(task->target,
+                                          sr_backup_generation(task->context).store_id, &announced,
+                                          add_announced, survey, err));
     for (size_t i = 0; i < catalog->n_inherited; i++) {
         (void)add_cluster(survey, catalog->inherited[i]->cluster_id);
     }
@@ -533,6 +536,7 @@ static int run_survey(struct survey *survey, struct sr_err *err)
     /* If the disk has gone meanwhile, the listings were empty, and would show no remainder. This
      * call fails for a target that has lost everything. */
     SR_TRY(sr_backup_list_announced(task->context, task->config, task->target, &announced, err));
+    survey->must_retry |= sr_survey_check_losses(survey->task, survey->clusters, survey->count);
     return report(survey, err);
 }
 

@@ -9,10 +9,11 @@
  * Anything else is a remainder, which can have records or legal holds that this cluster lacks. It
  * is kept, and recorded in the replicated catalog (storage/state/backup/remainder.h).
  *
- *   survey.c    finds the clusters, decides whether a deletion is safe, and reports to the catalog
- *   objects.c   lists and deletes the objects of one cluster
- *   newest.c    finds the manifests that stand for all of its backups
- *   end_check.c finds out whether its last backups are missing
+ *   survey.c     finds the clusters, decides whether a deletion is safe, and reports to the catalog
+ *   objects.c    lists and deletes the objects of one cluster
+ *   newest.c     finds the manifests that stand for all of its backups
+ *   end_check.c  finds out whether its last backups are missing
+ *   loss_check.c notices inherited backups that disappear before they have expired
  *
  * It has a thread of its own, so that neither a backup nor a proposal without a quorum delays it.
  * All voters that have a leader do this independently, because each step can be repeated. Private
@@ -58,6 +59,7 @@ struct sr_survey_task {
     } inputs;
     /* The last survey has failed, so a further failure is not logged. */
     bool has_failed;
+    struct sr_buf expected; /* the backups that the next survey should find (loss_check.c) */
 };
 
 /* Opens the target of @announcer without connecting. Errors are those of sr_target_open. Always
@@ -84,6 +86,7 @@ struct sr_superseded {
     /* The full backups, as struct sr_retained in order of sequence. The retention rules decide on
      * the whole list. */
     struct sr_buf full;
+    struct sr_buf full_manifests; /* likewise, from their manifests; empty ones are omitted */
     /* While any incremental backup is left, the newest full one is kept, because its digest shows
      * that the backups are inherited. */
     uint64_t incrementals;
@@ -128,6 +131,14 @@ int sr_superseded_check_end(const struct sr_survey_task *task,
                             const struct sr_superseded *superseded,
                             const Strongroom__UncheckedEnd *end, bool *ret_is_missing,
                             struct sr_err *err);
+
+/* ---- loss_check.c ---- */
+
+/* Compares the complete listings of the @count @clusters with those of the last call, and reports
+ * inherited full backups that are lost. Returns true if a loss is suspected or is not recorded yet,
+ * so that the next survey should follow soon. Blocks for the proposal. */
+bool sr_survey_check_losses(struct sr_survey_task *task, struct sr_superseded *const *clusters,
+                            size_t count);
 
 /* ---- newest.c ---- */
 

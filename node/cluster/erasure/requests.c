@@ -2,6 +2,9 @@
  *
  * Visits all open requests in turn. It keeps no schedule, and decides from each row alone, so a new
  * leader or a takeover needs no special case. A failed proposal is repeated in the next pass.
+ *
+ * In docs/erasure-path.md, which follows an erasure through all folders, this is part of steps 2
+ * and 7.
  */
 #include "node/cluster/erasure/requests.h"
 

@@ -4,6 +4,9 @@
  * that the member holds: its table, in memory or on disk; another copy of the state in its data
  * directory; or its log, which once contained the first epoch key. Values written before their
  * pattern was configured have no such key, so they must be gone from both the state and the log.
+ *
+ * In docs/erasure-path.md, which follows an erasure through all folders, this is part of steps 3,
+ * 5, and 7.
  */
 #include "node/cluster/erasure/task.h"
 

@@ -45,8 +45,15 @@ enum sr_api_error sr_policy_propose(struct sr_proposer *proposer, const char *no
                                CHANGE_TIMEOUT_MS);
 }
 
-static void init(const struct sr_controller_loop_options *node)
+static void init(const struct sr_controller_loop_options *node,
+                 const Strongroom__V1__PolicyState *state)
 {
+    /* The file was changed between the bootstrap and the first election. The node has logged this
+     * at its start, and the cluster waits for a leader with a valid file. A state that a takeover
+     * has inherited keeps its policy, and needs no file. */
+    if (state->version == 0 && node->config->initial_policy_error != NULL) {
+        return;
+    }
     struct sr_policy_settings settings;
     sr_policy_settings_open(&settings, &node->config->policy);
     Strongroom__V1__PolicyChange change = SR_POLICY_CHANGE(INIT, init, &settings.request);
@@ -226,7 +233,7 @@ void sr_policy_task_react(struct sr_policy_task *task,
     }
     SR_SHARED const Strongroom__V1__PolicyState *state = sr_store_policy(node->store);
     if (sr_policy_needs_init(node->store, state)) {
-        init(node);
+        init(node, state);
     } else {
         finish_purges(task, node, state);
     }

@@ -61,7 +61,7 @@ static int check_certificate(const struct sr_repair_admission *admission, struct
 {
     for (size_t i = 0; i < admission->membership->n_members; i++) {
         const Strongroom__MemberInfo *other = admission->membership->members[i];
-        if (other != admission->member && sr_bulk_has_dns_name(admission->bulk, other->name)) {
+        if (other != admission->member && sr_bulk_peer_is_member(admission->bulk, other->name)) {
             return sr_err_set(err, SR_REJECTED, "the node's certificate is also valid for %s",
                               other->name);
         }

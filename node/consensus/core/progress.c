@@ -80,6 +80,8 @@ static void add_member(struct sr_core *core, uint64_t member)
     if (peer != NULL) {
         one->lag_ms = update_lag(core, peer, one->match_index);
         set_snapshot_progress(peer, one);
+        peer->has_lost_hold &= !one->caught_up;
+        one->needs_this_leader = peer->retention.index != 0 && !peer->has_lost_hold;
     }
 }
 

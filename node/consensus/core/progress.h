@@ -11,6 +11,7 @@
 #define SR_NODE_CONSENSUS_CORE_PROGRESS_H
 
 #include <stdbool.h>
+#include <stddef.h>
 #include <stdint.h>
 
 /* A progress report older than this is stale. A node that loses its leader keeps the last report,
@@ -35,6 +36,11 @@ struct sr_member_progress {
     /* Its disk has lost entries that it had acknowledged, so match_index can be too high. It does
      * not count as caught up until it has them again. */
     bool rolled_back;
+    /* Only on the leader: it holds its log for this member, from the request for a snapshot until
+     * the member has caught up. The next leader would not, and the member might need a second
+     * snapshot. So a change of leader that can wait does. This is false after the member has
+     * exceeded the limits of a hold, because it would otherwise delay such changes forever. */
+    bool needs_this_leader;
     /* Its log is known to match up to here. A node that removes old entries early uses this to wait
      * for members that would otherwise need a snapshot. It is 0 until the member has accepted a
      * message of the current leader. */
@@ -47,6 +53,18 @@ struct sr_member_progress {
     uint64_t snapshot_bytes;
     uint64_t snapshot_total; /* 0: no snapshot transfer in progress */
 };
+
+/* Returns the ID of one of the @count @members that has needs_this_leader, or 0. */
+static inline uint64_t sr_progress_needs_leader(const struct sr_member_progress *members,
+                                                size_t count)
+{
+    for (size_t i = 0; i < count; i++) {
+        if (members[i].needs_this_leader) {
+            return members[i].id;
+        }
+    }
+    return 0;
+}
 
 /* A member's state hash at a consistency check (storage/state/cluster/cluster.h). The check is a
  * log entry, so all members compute the hash at the same @index. Hashes are comparable only at

@@ -13,7 +13,8 @@
  *
  * The follower fetches the snapshot from this node after the hold starts, so there is no gap
  * between the snapshot and the held log. The hold is ended when this node stops leading; the next
- * leader determines for itself what a follower needs.
+ * leader determines for itself what a follower needs. It may have released the entries after the
+ * snapshot, so the cluster avoids changing its leader meanwhile (decision 0450).
  *
  * A hold is limited, because it uses disk space, and blocks the early removal of entries, on which
  * the destruction of a key waits. Its limits grow with the snapshot. With fixed ones, a follower
@@ -136,6 +137,7 @@ static void abort_if_over_limit(struct sr_core *core, struct sr_core_peer *peer)
            " stalled_ms=%" PRIu64,
            peer->id, bytes, retention->sent_bytes, core->now_ms - retention->advanced_ms);
     end_retention(peer);
+    peer->has_lost_hold = true;
     if (peer->catch_up.state == SR_CATCH_UP_SNAPSHOT) {
         /* A follower that still lacks the entries makes this fetch fail, which starts a new hold at
          * a later index. */

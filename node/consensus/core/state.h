@@ -330,6 +330,7 @@ struct sr_core_peer {
     /* A placeholder, because libraft requires an address. Messages are routed by ID. */
     char address[24];
     bool up;
+    bool has_lost_hold; /* a hold for it was aborted, and it has not caught up since */
     /* The link has failed since the last step, and may have lost frames, even if it is up again. */
     bool went_down;
     bool hinted; /* it has reported @hint */

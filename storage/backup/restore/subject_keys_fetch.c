@@ -180,7 +180,7 @@ void sr_subject_keys_require(struct sr_subject_keys_name *needed, const char *na
 static int list_heads(struct sr_target *target, const struct sr_subject_keys_name *needed,
                       struct sr_subject_keys_list *list, bool *ret_is_partial, struct sr_err *err)
 {
-    int status = sr_subject_keys_list_readable(target, needed->lineage, list, err);
+    int status = sr_subject_keys_list_readable(target, needed->folder_id, list, err);
     if (status == SR_LIMIT && list->count == SR_SUBJECT_KEYS_LISTED_MAX) {
         list->count = sr_subject_keys_parse(needed->text, &list->names[0]);
         *ret_is_partial = true;

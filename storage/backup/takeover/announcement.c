@@ -26,6 +26,7 @@
 #include "storage/backup/signers.h"
 #include "storage/encryption/curves.h"
 #include "storage/encryption/signed.h"
+#include "storage/target/versions.h"
 
 /* The label is signed too, so that another kind of document by the same key cannot pass as an
  * announcement. */
@@ -402,6 +403,14 @@ int sr_announcement_write(struct sr_target *target, const struct sr_announcement
         .replace = options->replaces};
     int status = sr_target_put_bytes(target, sr_announcement_name(&generation, options->copy, name),
                                      file.data, file.size, &put, err);
-    /* Another member or an earlier attempt may have stored it. */
-    return status == SR_EXISTS && !options->replaces ? SR_OK : status;
+    if (status != SR_EXISTS || options->replaces) {
+        return status;
+    }
+    /* Another member or an earlier attempt has stored it. So may this takeover, through another
+     * endpoint of the same bucket, for which it knows no lock. A failure must not cost the
+     * takeover, and the new cluster's first renewal of its locks repairs it. */
+    if (put.retain_until_ms != 0) {
+        (void)sr_target_extend_lock(target, name, put.retain_until_ms, &(struct sr_err){0});
+    }
+    return SR_OK;
 }

@@ -41,7 +41,8 @@ void sr_cluster_read_run(struct sr_cluster_read *read)
             return;
         }
     }
-    if (sr_hidden_find_backup(read->source.targets.list[0], &read->fetched.known, &err) != SR_OK) {
+    if (sr_delete_markers_find_backup(read->source.targets.list[0], &read->fetched.known, &err) !=
+        SR_OK) {
         read->markers = err;
     }
 }
@@ -55,7 +56,7 @@ void sr_markers_list_loss(const struct sr_err *markers, const char *url, sr_loss
 {
     if (markers->status == SR_EXISTS) {
         each(arg, SR_LOSS(DELETE_MARKERS, markers->text, url));
-    } else if (markers->status != SR_OK && !sr_hidden_is_unsupported(markers->status)) {
+    } else if (markers->status != SR_OK && !sr_delete_markers_are_unsupported(markers->status)) {
         each(arg, SR_LOSS(UNCHECKED_MARKERS, markers->text, url));
     }
 }

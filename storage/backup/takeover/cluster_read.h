@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
  * Reads the control rows in the backups of one cluster at one target, and determines whether they
- * are complete. This is the unit of work of the reader (reader.h). `access merge` uses it directly,
- * because the running cluster's catalog already names the target and the clusters.
+ * are complete. This is the unit of work of the reader (reader.h). `takeover merge` uses it
+ * directly, because the running cluster's catalog already names the target and the clusters.
  *
  * Use an object on one thread at a time.
  */
@@ -32,7 +32,7 @@ struct sr_cluster_read {
     struct sr_buf rows; /* an unmerged list, which has password hashes */
     struct sr_fetched_backups fetched;
     struct sr_err failure; /* as from sr_control_fetch */
-    struct sr_err markers; /* as from sr_hidden_find_backup */
+    struct sr_err markers; /* as from sr_delete_markers_find_backup */
 
     /* Private. */
     uint8_t signers[2][SR_SIGNING_BYTES];
@@ -47,7 +47,8 @@ void sr_cluster_read_run(struct sr_cluster_read *read);
 void sr_cluster_read_close(struct sr_cluster_read *read);
 
 /* Calls @each with the loss, if any, that follows from a search for delete markers at @url with the
- * result @markers. A target that does not support the search has none (sr_hidden_is_unsupported).
+ * result @markers. A target that does not support the search has none
+ * (sr_delete_markers_are_unsupported).
  */
 void sr_markers_list_loss(const struct sr_err *markers, const char *url, sr_loss_cb each,
                           void *arg);

@@ -47,8 +47,8 @@ int sr_takeover_open_target(struct sr_target_config settings, struct sr_target *
 }
 
 /* There are two candidate keys, because a promoted cluster continues its parent's key rotations,
- * whereas a restored one starts with its own key. `access merge` can accept any signer, because the
- * operator reviews each change. */
+ * whereas a restored one starts with its own key. `takeover merge` can accept any signer, because
+ * the operator reviews each change. */
 static bool is_trusted(const struct sr_control_source *source, const struct sr_plan *plan)
 {
     for (size_t i = 0; i < 2; i++) {
@@ -316,6 +316,13 @@ void sr_fetched_backups_of(const struct sr_plan *plan, struct sr_fetched_backups
     ret->missing_count = 0;
     for (size_t i = 0; i < newest->n_missing_backups_of && i < SR_MISSING_BACKUPS_MAX; i++) {
         ret->missing_backups_of[ret->missing_count++] = newest->missing_backups_of[i];
+    }
+    ret->inherited_count = 0;
+    for (size_t i = 0; i < newest->n_inherited && i < SR_INHERITED_MAX; i++) {
+        ProtobufCBinaryData digest = newest->inherited[i]->manifest_sha256;
+        if (digest.len == SR_SHA256_BYTES) {
+            memcpy(ret->inherited[ret->inherited_count++], digest.data, SR_SHA256_BYTES);
+        }
     }
     memcpy(ret->fingerprint, plan->fingerprint, sizeof(ret->fingerprint));
     /* The search for backups behind delete markers starts from these. They come from trusted

@@ -15,7 +15,7 @@
 #define SR_STORAGE_BACKUP_TAKEOVER_CONTROL_FETCH_H
 
 #include "storage/backup/restore/plan.h"
-#include "storage/backup/takeover/hidden.h"
+#include "storage/backup/takeover/delete_markers.h"
 #include "storage/state/backup/remainder.h"
 
 /* As sr_target_open, but without a rate limit, and with short timeouts: an operator is waiting, and
@@ -33,7 +33,7 @@ struct sr_control_source {
      * There are two because a promoted cluster continues its parent's chain, whereas a restored one
      * starts its own. Each has SR_SIGNING_BYTES, or is NULL. */
     const uint8_t *signers[2];
-    /* Skips that check. This is for `access merge`, where the operator reviews each change. */
+    /* Skips that check. This is for `takeover merge`, where the operator reviews each change. */
     bool trusts_any_signer;
     /* The fingerprint that the operator has required, or NULL. With it, manifests of other signers
      * are skipped, and do not fail the plan. */
@@ -77,6 +77,9 @@ struct sr_fetched_backups {
     /* The clusters whose last backups this one lacks, and has not discarded. */
     uint64_t missing_backups_of[SR_MISSING_BACKUPS_MAX];
     size_t missing_count;
+    /* The digests of the manifests of earlier clusters that this one has inherited. */
+    uint8_t inherited[SR_INHERITED_MAX][SR_SHA256_BYTES];
+    size_t inherited_count;
 };
 
 /* Appends the rows of @source to the list @out, which the caller merges, and describes the backups

@@ -157,7 +157,7 @@
     X(DISTRUSTED, true,                                                                            \
       "cluster %016" PRIx64 " is distrusted: its later changes of users, the policy, holds, and"   \
       " erasures are not included",                                                                \
-      "review them afterward with `strongroom access merge`")                                      \
+      "review them afterward with `strongroom takeover merge`")                                    \
     X(DISTRUSTED_ERASURES, false,                                                                  \
       "%" PRIu64 " records are not restored, because the subject keys of the distrusted cluster"   \
       " show them as erased",                                                                      \

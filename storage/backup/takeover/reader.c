@@ -6,7 +6,8 @@
  *
  * 1. Create an item for each pair of a target and a cluster that has none.
  * 2. Visit the targets that have new items, all at once (reader_visit.c).
- * 3. Merge their rows, and add the clusters that they announce.
+ * 3. Merge their rows, and add the clusters that they announce. The rows of a cluster that only a
+ *    retired takeover key has signed are dropped first (reader_retired.c).
  * 4. If that leaves nothing to read, add the targets of the latest policy in the rows.
  *
  * The reader changes only between the visits, so it needs no lock. Results are taken in the order
@@ -16,6 +17,7 @@
 
 #include "base/alloc.h"
 #include "base/check.h"
+#include "storage/backup/takeover/reader_retired.h"
 #include "storage/backup/takeover/reader_visit.h"
 #include "storage/state/control/values.h"
 
@@ -110,6 +112,9 @@ static bool add_items(struct sr_takeover_reader *reader, struct sr_reader_target
         struct sr_reader_item *item = add_item_of(reader, target, cluster->generation.cluster_id,
                                                   cluster->has_signer ? cluster->signer : NULL);
         item->generation = cluster->generation;
+        if (cluster->has_signer) {
+            item->signatures = cluster->signatures;
+        }
     }
     return true;
 }
@@ -180,10 +185,13 @@ static void take_results(struct sr_takeover_reader *reader)
             sr_free(item);
             continue;
         }
+        link = &item->next;
+    }
+    sr_reader_reject_retired(reader);
+    for (struct sr_reader_item *item = reader->items; item != NULL; item = item->next) {
         if (item->is_pending) {
             take_rows(reader, item, &reader->rows);
         }
-        link = &item->next;
     }
     for (size_t i = 0; reader->parent.standby == NULL && i < reader->target_count; i++) {
         for (size_t k = 0; k < reader->targets[i]->later_count; k++) {
@@ -250,6 +258,7 @@ bool sr_takeover_reader_read_source(struct sr_takeover_reader *reader,
         sr_fetched_backups_of(plan, &read->fetched);
     }
     sr_cluster_read_run(read);
+    sr_reader_note_policy(item);
     take_rows(reader, item, &reader->rows);
     return !read->is_distrusted && read->failure.status == SR_OK;
 }
@@ -277,7 +286,8 @@ static int read_item_again(struct sr_takeover_reader *reader, struct sr_reader_i
     struct sr_newest_names names;
     SR_TRY(sr_list_all_names(read->source.targets.list[0], read->source.cluster_id,
                              before.last_full, before.last_incremental, &names, err));
-    if (!names.has_later) {
+    /* The loss of a rejected cluster covers its later backups too. */
+    if (!names.has_later || item->has_retired_key) {
         return SR_OK;
     }
     if (sr_trust_excludes(&reader->trust, read->source.cluster_id)) {
@@ -291,6 +301,8 @@ static int read_item_again(struct sr_takeover_reader *reader, struct sr_reader_i
     read->is_known = false;
     read->stops_at_failure = true;
     sr_cluster_read_run(read);
+    item->is_pending = true;
+    sr_reader_reject_retired(reader); /* these may be the first backups of its cluster */
     take_rows(reader, item, &reader->later_rows);
     /* The operator has accepted the loss of a running cluster's later writes. Any other cluster was
      * thought to be down, so its new writes fail the command, whose next run lists them. The

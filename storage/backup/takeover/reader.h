@@ -39,6 +39,7 @@ struct sr_later_cluster {
     Strongroom__Generation generation;
     bool has_signer; /* it descends from a genuine restore or recovery after the parent */
     uint8_t signer[SR_SIGNING_BYTES];
+    struct sr_trust_signatures signatures; /* of that takeover; only with has_signer */
 };
 
 struct sr_reader_target {
@@ -97,6 +98,12 @@ struct sr_reader_item {
     struct sr_cluster_read read;       /* its rows have moved to the reader */
     /* Private. */
     bool is_pending;
+    struct sr_trust_signatures signatures; /* that vouch for its signer; count 0: it needs none */
+    bool is_checked;                       /* they were compared with the earlier policies */
+    bool has_retired_key;                  /* they do not count, so its rows were dropped */
+    /* Of the latest policy in its rows; zero if they have none. */
+    struct sr_control_stamp policy_stamp;
+    struct sr_takeover_keys takeover_keys;
     /* The end of these backups according to the cluster's last heartbeat, if the target lacks it.
      */
     struct sr_backups_end {
@@ -199,6 +206,13 @@ void sr_takeover_reader_run(struct sr_takeover_reader *reader,
 int sr_takeover_reader_read_again(struct sr_takeover_reader *reader, uint64_t running_cluster_id,
                                   struct sr_err *err);
 void sr_takeover_reader_close(struct sr_takeover_reader *reader);
+
+/* ---- reader_retired.c ---- */
+
+/* After the run: whether the valid @restored, which is later than the parent, is signed by a known
+ * key that does not count as retired (decision 0498). */
+bool sr_takeover_reader_trusts(const struct sr_takeover_reader *reader,
+                               const Strongroom__SignedGeneration *restored);
 
 /* ---- reader_results.c; these do no I/O at a target ---- */
 

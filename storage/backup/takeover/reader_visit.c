@@ -32,7 +32,7 @@
 void sr_visit_note_markers(struct sr_reader_target *target, const struct sr_err *markers)
 {
     int known = target->markers.status;
-    if (markers->status != SR_OK && (known == SR_OK || sr_hidden_is_unsupported(known))) {
+    if (markers->status != SR_OK && (known == SR_OK || sr_delete_markers_are_unsupported(known))) {
         target->markers = *markers;
     }
 }
@@ -59,6 +59,7 @@ static int read_announcement(struct sr_reader_target *target, struct sr_later_cl
     if (signer != NULL) {
         cluster->has_signer = true;
         memcpy(cluster->signer, signer, SR_SIGNING_BYTES);
+        cluster->signatures = sr_trust_signatures_of(&reader->trust, restored);
     }
     return SR_OK;
 }
@@ -89,8 +90,8 @@ static int read_announcements(struct sr_reader_target *target, struct sr_err *er
             SR_TRY(status);
         }
     }
-    if (sr_hidden_find_announcement(target->connections[0], &parent->generation,
-                                    &target->highest_number, err) != SR_OK) {
+    if (sr_delete_markers_find_announcement(target->connections[0], &parent->generation,
+                                            &target->highest_number, err) != SR_OK) {
         sr_visit_note_markers(target, err);
     }
     return SR_OK;

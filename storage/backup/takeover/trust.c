@@ -4,6 +4,8 @@
  */
 #include "storage/backup/takeover/trust.h"
 
+#include <string.h>
+
 bool sr_trust_excludes(const struct sr_trust *trust, uint64_t cluster_id)
 {
     for (size_t i = 0; i < trust->distrusted_count; i++) {
@@ -42,4 +44,45 @@ const uint8_t *sr_trust_announced_signer(const struct sr_trust *trust,
         return NULL;
     }
     return sr_trust_is_signed(trust, policy, restored) ? restored->signing_key.data : NULL;
+}
+
+static bool is_named(const struct sr_trust *trust, const uint8_t key[SR_SIGNING_BYTES])
+{
+    for (size_t i = trust->is_first_key_implied ? 1 : 0; i < trust->key_count; i++) {
+        if (memcmp(trust->keys[i]->public_half.signing_key, key, SR_SIGNING_BYTES) == 0) {
+            return true;
+        }
+    }
+    return false;
+}
+
+struct sr_trust_signatures sr_trust_signatures_of(const struct sr_trust *trust,
+                                                  const Strongroom__SignedGeneration *restored)
+{
+    struct sr_trust_signatures found = {.generation = STRONGROOM__GENERATION__INIT};
+    /* The result outlives @restored, so it must not share the unknown fields of its message. */
+    found.generation.store_id = restored->generation->store_id;
+    found.generation.number = restored->generation->number;
+    found.generation.start_ms = restored->generation->start_ms;
+    found.generation.cluster_id = restored->generation->cluster_id;
+    for (size_t i = 0; i < restored->n_signatures && i < SR_TAKEOVER_SIGNATURES_MAX; i++) {
+        const uint8_t *key = restored->signatures[i]->public_key.data;
+        if (sr_generation_is_signed_by(restored, key)) {
+            memcpy(found.keys[found.count++], key, SR_SIGNING_BYTES);
+            found.has_named_key |= is_named(trust, key);
+        }
+    }
+    return found;
+}
+
+bool sr_trust_signatures_count(const struct sr_trust_signatures *signatures,
+                               const struct sr_takeover_keys *listed)
+{
+    /* A cluster without backups may list no key, and its successor can then have signed with any.
+     */
+    bool counts = signatures->has_named_key || listed->count == 0;
+    for (size_t i = 0; i < signatures->count && !counts; i++) {
+        counts = sr_takeover_keys_include(listed, signatures->keys[i]);
+    }
+    return counts;
 }

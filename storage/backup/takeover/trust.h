@@ -7,6 +7,11 @@
  *   a restored or recovered cluster, and those    their signer descends from the key in a
  *   promoted from that                            generation that a takeover key has signed
  *
+ * A key can be stolen after it was retired, and an old backup still needs it. So a signature must
+ * also be by a key that the policies of the other clusters list, or that the operator has named as
+ * a takeover key (decision 0498). Those policies are known only once the backups are read, so that
+ * check is separate (reader_retired.c).
+ *
  * A compromised member has a valid signer, so only the operator can exclude its cluster (decision
  * 0213). Nothing here does I/O, and any thread may call it.
  */
@@ -23,6 +28,8 @@
 struct sr_trust {
     const struct sr_recovery_private *keys[SR_TAKEOVER_SIGNATURES_MAX]; /* borrowed */
     size_t key_count;
+    /* keys[0] was supplied to decrypt a backup, and was not named as a takeover key. */
+    bool is_first_key_implied;
     uint64_t distrusted[SR_DISTRUSTED_MAX]; /* cluster IDs */
     size_t distrusted_count;
 };
@@ -38,5 +45,20 @@ bool sr_trust_is_signed(const struct sr_trust *trust, const struct sr_policy *po
 const uint8_t *sr_trust_announced_signer(const struct sr_trust *trust,
                                          const struct sr_policy *policy,
                                          const struct sr_announcement *announcement);
+
+/* Who has signed the generation of a restore or a recovery. */
+struct sr_trust_signatures {
+    Strongroom__Generation generation;
+    uint8_t keys[SR_TAKEOVER_SIGNATURES_MAX][SR_SIGNING_BYTES]; /* of the valid signatures */
+    size_t count;
+    bool has_named_key; /* the operator has named one of them as a takeover key */
+};
+
+/* @restored must have passed sr_signed_generation_is_valid. */
+struct sr_trust_signatures sr_trust_signatures_of(const struct sr_trust *trust,
+                                                  const Strongroom__SignedGeneration *restored);
+/* Whether @signatures count for a policy with the keys @listed. */
+bool sr_trust_signatures_count(const struct sr_trust_signatures *signatures,
+                               const struct sr_takeover_keys *listed);
 
 #endif

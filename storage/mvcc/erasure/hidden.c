@@ -11,6 +11,8 @@
  * the records. Its guard remembers which subjects were hidden at its start. The guard becomes
  * disturbed when the read meets a subject that was hidden later, and the caller then restarts or
  * fails. Reads that do not meet the subject continue, so erasures cannot starve them.
+ *
+ * In docs/erasure-path.md, which follows an erasure through all folders, this is part of step 2.
  */
 #include "storage/mvcc/erasure/hidden.h"
 

@@ -13,6 +13,8 @@
  *    3. It overwrites and removes all unlisted files, and then wipes the erased keys in memory.
  *
  * After a crash at any step, all listed files exist. A missing one is therefore corruption.
+ *
+ * In docs/erasure-path.md, which follows an erasure through all folders, this is part of step 5.
  */
 #include "storage/mvcc/erasure/subject_file.h"
 

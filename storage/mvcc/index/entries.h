@@ -66,7 +66,7 @@ void sr_entry_append_hash(struct sr_buf *out, struct sr_bytes data);
 /* Finds the first entry at or after @name, or with @is_before the last one before it. @name has 1
  * to 256 bytes. The result may be of another index, or a list or tombstone, because all share one
  * table; the caller ignores those. @ret is zeroed or reused. A descending lookup needs @is_before.
- * If there is no such row, the status is SR_OK and the name is empty. A stale entry is returned
+ * If there is no such item, the status is SR_OK and the name is empty. A stale entry is returned
  * instead of skipped, so one call takes bounded work however many deletions are deferred. */
 int sr_entries_seek(struct sr_view *view, struct sr_bytes name, bool is_before,
                     struct sr_entry *ret, struct sr_err *err);
@@ -81,10 +81,6 @@ uint64_t sr_entries_count(const struct sr_store *store, unsigned id, enum sr_ent
  * Entries are encrypted with the node's data key and not with their subject's, so only a
  * rotation of the data key removes those remains. This time schedules it. */
 uint64_t sr_entries_erased_ms(const struct sr_store *store);
-/* Authenticates a row of the table, and sets @ret to its value. SR_CORRUPT. The scrub uses this to
- * check the rows that no lookup reads. */
-int sr_entries_decrypt(struct sr_decryptor *decryptor, MDB_txn *txn, struct sr_bytes row,
-                       struct sr_bytes encrypted, struct sr_buf *ret, struct sr_err *err);
 
 /* ---- Apply thread ---- */
 

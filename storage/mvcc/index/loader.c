@@ -1,29 +1,26 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Turns records into a sorter's items, and the sorted items into rows. The key of an item is the
- * name of a row, whose encryption keeps the order. Its value is one byte of enum item_kind,
- * followed by the value of the row.
+ * Turns records into a sorter's items, and those into blocks (block.h). The key of a sorter's item
+ * is its name. Its value is one byte of enum item_kind, followed by the value to be stored.
  *
  * Sorting makes duplicates adjacent, so finding them needs no lookup. But a unique index also
  * treats 1 and "1" as equal, whose names differ. A record with one of them therefore *claims* the
  * other name, with an item that is not written. It sorts directly after any entry of that name.
  *
- * LMDB has only one writer. So all work that needs no transaction is done beforehand, for a batch
- * of rows, and can overlap with writing the previous batch. In a batch, a row is its kind u8, the
- * sizes of its encrypted name and its value, each u32, and then those two.
+ * LMDB has only one writer. So a batch of items is read from the sorter beforehand, which can
+ * overlap with writing the previous batch.
  */
 #include "storage/mvcc/index/loader.h"
 
 #include "base/check.h"
 #include "base/thread.h"
 #include "storage/mvcc/flush.h"
+#include "storage/mvcc/index/block.h"
 #include "storage/mvcc/index/entries_impl.h"
-#include "storage/mvcc/index/name_set.h"
 #include "storage/mvcc/store_internal.h"
 
-#define ROW_HEADER_BYTES 9
-/* What encryption and LMDB add to the name and the value of a row in a full page, roughly. */
-#define ROW_OVERHEAD_BYTES 56
+/* What an item adds to its name and value in a full page, at most. */
+#define ITEM_OVERHEAD_BYTES 56
 
 enum item_kind { ITEM_LIST, ITEM_ENTRY, ITEM_CLAIM };
 
@@ -79,7 +76,7 @@ int sr_entries_sort_record(struct sr_sorter *rows, size_t input, struct sr_bytes
     SR_TRY(sr_sorter_add(rows, input, name, pack_item(ITEM_LIST, set, &item), err));
     struct sr_reader names = sr_reader_of(list.data, list.size);
     while (sr_entry_list_next(&names, &name)) {
-        if (name.data[1] > SR_ENTRY_SKIPPED) { /* the lower kinds are marks, which have no row */
+        if (!sr_entry_is_mark(name)) {
             SR_TRY(sr_sorter_add(rows, input, name, pack_item(ITEM_ENTRY, key, &item), err));
         }
     }
@@ -102,7 +99,7 @@ static void replace(struct sr_buf *buf, struct sr_bytes content)
     sr_buf_append(buf, content.data, content.size);
 }
 
-/* Compares an item with the last entry, and notes a duplicate. Returns whether it is a new row. */
+/* Compares an item with the last entry, and notes a duplicate. Returns whether to store it. */
 static bool check_item(struct sr_entry_loader *loader, enum item_kind kind, struct sr_bytes name,
                        struct sr_bytes value)
 {
@@ -119,20 +116,6 @@ static bool check_item(struct sr_entry_loader *loader, enum item_kind kind, stru
     return kind != ITEM_CLAIM;
 }
 
-static void add_row(struct sr_entry_loader *loader, enum item_kind kind, struct sr_bytes name,
-                    struct sr_bytes value)
-{
-    struct sr_buf *rows = &loader->next.rows;
-    struct sr_idx_key buffer;
-    MDB_val key = sr_entries_encrypt_name(&loader->store->lmdb, name, &buffer);
-    sr_buf_reserve_wiping(rows, ROW_HEADER_BYTES + key.mv_size + value.size);
-    sr_buf_append_u8(rows, (uint8_t)kind);
-    sr_buf_append_u32(rows, (uint32_t)key.mv_size);
-    sr_buf_append_u32(rows, (uint32_t)value.size);
-    sr_buf_append(rows, key.mv_data, key.mv_size);
-    sr_buf_append(rows, value.data, value.size);
-}
-
 /* Fills the empty loader->next. It changes only that, the sorter, `last`, and `conflicting`. */
 static int prepare_batch(struct sr_entry_loader *loader, struct sr_err *err)
 {
@@ -145,9 +128,9 @@ static int prepare_batch(struct sr_entry_loader *loader, struct sr_err *err)
         SR_TRY(sr_sorter_next(loader->rows, &name, &item, err));
         enum item_kind kind = (enum item_kind)item.data[0];
         struct sr_bytes value = {item.data + 1, item.size - 1};
-        batch->bytes += name.size + value.size + ROW_OVERHEAD_BYTES;
+        batch->bytes += name.size + value.size + ITEM_OVERHEAD_BYTES;
         if (check_item(loader, kind, name, value) && loader->conflicting == 0) {
-            add_row(loader, kind, name, value);
+            sr_block_insert(&batch->kept, batch->kept.size, (struct sr_item){name, value});
         }
     }
     return SR_OK;
@@ -167,6 +150,23 @@ static void *run_preparation(void *arg)
 
 /* ---- Writing a batch ---- */
 
+/* @scratch gets only ciphertext. */
+static int append_block(struct sr_store *store, MDB_cursor *cursor, struct sr_bytes block,
+                        struct sr_buf *scratch, struct sr_err *err)
+{
+    struct sr_lmdb *lmdb = &store->lmdb;
+    struct sr_reader items = sr_reader_of(block.data, block.size);
+    for (struct sr_item item; sr_block_next(&items, &item) && item.name.data[0] == SR_LIST_GROUP;) {
+        sr_entries_count_marks(store, item.value);
+    }
+    struct sr_idx_key key;
+    sr_block_key(lmdb, block, &key);
+    SR_TRY(sr_block_encrypt(lmdb, mdb_cursor_txn(cursor), block, &key, scratch, err));
+    int code = sr_table_digest_append(&lmdb->digests, SR_DIGEST_ENTRIES, cursor,
+                                      sr_idx_key_val(&key), sr_lmdb_val(sr_buf_bytes(scratch)));
+    return code == 0 ? SR_OK : sr_lmdb_failed(code, "write entries", err);
+}
+
 static int append_rows(void *arg, MDB_txn *txn, struct sr_err *err)
 {
     const struct sr_entry_loader *loader = arg;
@@ -180,17 +180,10 @@ static int append_rows(void *arg, MDB_txn *txn, struct sr_err *err)
     /* From here on, a clear has work to do, and an erasure must schedule a rotation of the data
      * key. After a restart, the stored counts show that, so each transaction has them. */
     store->entries.was_used = true;
-    struct sr_reader rows = sr_reader_of(loader->current.rows.data, loader->current.rows.size);
-    while (sr_reader_left(&rows) > 0) {
-        bool is_list = sr_read_u8(&rows) == ITEM_LIST;
-        uint32_t key_size = sr_read_u32(&rows);
-        uint32_t value_size = sr_read_u32(&rows);
-        struct sr_bytes key = sr_read_bytes(&rows, key_size);
-        struct sr_bytes value = sr_read_bytes(&rows, value_size);
-        if (is_list) {
-            sr_entries_count_marks(store, value);
-        }
-        SR_TRY(sr_entries_append(&store->lmdb, cursor, key, value, &scratch, err));
+    size_t bytes_max = 0;
+    SR_TRY(sr_block_bytes_max(&store->lmdb, txn, &bytes_max, err));
+    for (struct sr_bytes rest = sr_buf_bytes(&loader->current.kept); rest.size > 0;) {
+        SR_TRY(append_block(store, cursor, sr_block_cut(&rest, bytes_max), &scratch, err));
     }
     return sr_entries_write_counts(store, txn, err);
 }
@@ -226,17 +219,17 @@ int sr_entry_loader_step(struct sr_entry_loader *loader, struct sr_err *err)
 {
     sr_check(loader->items_done < sr_sorter_count(loader->rows));
     SR_TRY(loader->next.items == 0 ? prepare_batch(loader, err) : SR_OK);
-    struct sr_buf spare = loader->current.rows;
+    struct sr_buf spare = loader->current.kept;
     sr_buf_clear(&spare);
     loader->current = loader->next;
-    loader->next = (struct sr_entry_batch){.rows = spare};
+    loader->next = (struct sr_entry_batch){.kept = spare};
     loader->items_done += loader->current.items;
     return loader->conflicting == 0 ? write_and_prepare(loader, err) : SR_OK;
 }
 
 void sr_entry_loader_close(struct sr_entry_loader *loader)
 {
-    sr_buf_wipe(&loader->current.rows);
-    sr_buf_wipe(&loader->next.rows);
+    sr_buf_wipe(&loader->current.kept);
+    sr_buf_wipe(&loader->next.kept);
     sr_entry_close(&loader->last);
 }

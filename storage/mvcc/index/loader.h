@@ -24,11 +24,11 @@ int sr_entries_clear(struct sr_store *store, struct sr_err *err);
 int sr_entries_sort_record(struct sr_sorter *rows, size_t input, struct sr_bytes key,
                            struct sr_bytes list, struct sr_bytes claims, struct sr_err *err);
 
-/* The rows of one transaction. */
+/* The items of one transaction. */
 struct sr_entry_batch {
-    struct sr_buf rows;
-    uint64_t items; /* of the sorter, including those that are not written */
-    size_t bytes;   /* about what those would take in the table */
+    struct sr_buf kept; /* those that are written, in the form of a block (block.h) */
+    uint64_t items;     /* of the sorter, including those that are not written */
+    size_t bytes;       /* about what those would take in the table */
 };
 
 /* Set the first four fields, and zero the rest. The pointers are borrowed. */

@@ -21,6 +21,12 @@
 struct sr_bytes sr_name_set_pack(struct sr_bytes list, struct sr_buf *out);
 /* Returns the list of @set, from which it borrows. */
 struct sr_bytes sr_name_set_list(struct sr_bytes set);
+/* Returns a reader of that list. */
+static inline struct sr_reader sr_name_set_reader(struct sr_bytes set)
+{
+    struct sr_bytes list = sr_name_set_list(set);
+    return sr_reader_of(list.data, list.size);
+}
 bool sr_name_set_has(struct sr_bytes set, struct sr_bytes name);
 
 #endif

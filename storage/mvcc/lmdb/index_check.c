@@ -92,15 +92,14 @@ int sr_verify_entries(const struct sr_lmdb *lmdb, MDB_txn *txn, const char *dir,
     return sr_table_digest_verify(&lmdb->digests, SR_DIGEST_ENTRIES, txn, lmdb->entries, err);
 }
 
+/* The digest of the log must have been verified, because add_unindexed parses its keys without
+ * checking their sizes. */
 static int verify_index(const struct sr_lmdb *lmdb, MDB_txn *txn, const char *dir, int64_t indexed,
                         struct sr_err *err)
 {
     SR_AUTO(index_close) struct index index = {.lmdb = lmdb, .txn = txn, .indexed = indexed};
     struct sr_pages_visitor visitor = {
         .compare = compare_names, .entry = check_entry, .arg = &index};
-    /* This must precede add_unindexed, which parses the keys of the log without checking their
-     * sizes. */
-    SR_TRY(sr_table_digest_verify(&lmdb->digests, SR_DIGEST_LOG, txn, lmdb->log, err));
 
     sr_decryptor_init(&index.decryptor, lmdb);
     /* The first check of the pages ran before the key of the names was available, and so could not
@@ -135,6 +134,14 @@ static int verify_small_tables(const struct sr_lmdb *lmdb, MDB_txn *txn, struct 
     return sr_table_digest_verify(digests, SR_DIGEST_ATTACHED, txn, lmdb->attached, err);
 }
 
+int sr_verify_file(const struct sr_lmdb *lmdb, MDB_txn *txn, const char *dir, int64_t indexed,
+                   struct sr_err *err)
+{
+    SR_TRY(sr_table_digest_verify_file(&lmdb->digests, SR_PATH(dir, SR_FILE_DATABASE), err));
+    SR_TRY(verify_small_tables(lmdb, txn, err));
+    return verify_index(lmdb, txn, dir, indexed, err);
+}
+
 int sr_verify_tables(const struct sr_lmdb *lmdb, MDB_txn *txn, const char *dir, int64_t indexed,
                      struct sr_err *err)
 {
@@ -143,6 +150,7 @@ int sr_verify_tables(const struct sr_lmdb *lmdb, MDB_txn *txn, const char *dir, 
     const char *path = SR_PATH(dir, SR_FILE_DATABASE);
     SR_TRY(verify_small_tables(lmdb, txn, err));
     if (lmdb->fully_checked) {
+        SR_TRY(sr_table_digest_verify(&lmdb->digests, SR_DIGEST_LOG, txn, lmdb->log, err));
         return verify_index(lmdb, txn, dir, indexed, err);
     }
     /* The file is too large for a full check. The scrub later compares the index with the log, but

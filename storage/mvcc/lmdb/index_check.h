@@ -31,5 +31,9 @@ int sr_verify_tables(const struct sr_lmdb *lmdb, MDB_txn *txn, const char *dir, 
 /* The part of a full check that concerns the table `entries`. */
 int sr_verify_entries(const struct sr_lmdb *lmdb, MDB_txn *txn, const char *dir,
                       struct sr_err *err);
+/* Performs sr_pages_check and all that sr_verify_tables does for a fully checked file, but reads
+ * the log table only once. Nothing may write to the file meanwhile. */
+int sr_verify_file(const struct sr_lmdb *lmdb, MDB_txn *txn, const char *dir, int64_t indexed,
+                   struct sr_err *err);
 
 #endif

@@ -62,6 +62,28 @@ int sr_lmdb_format_write(struct sr_lmdb *lmdb, MDB_txn *txn, const struct sr_sto
     return put_format(lmdb, txn, format, err);
 }
 
+static int copy_format(struct sr_lmdb *lmdb, MDB_txn *txn, uint8_t format[FORMAT_BYTES],
+                       struct sr_err *err)
+{
+    MDB_val value;
+    SR_TRY(sr_meta_get(lmdb, txn, "format", &value, err));
+    if (value.mv_size != FORMAT_BYTES) {
+        return sr_err_set(err, SR_CORRUPT, "meta: format has %zu bytes", value.mv_size);
+    }
+    /* The value is in LMDB's memory, which must not be modified. */
+    memcpy(format, value.mv_data, FORMAT_BYTES);
+    return SR_OK;
+}
+
+int sr_lmdb_format_has(struct sr_lmdb *lmdb, MDB_txn *txn, uint32_t feature, bool *ret,
+                       struct sr_err *err)
+{
+    uint8_t format[FORMAT_BYTES] = {0};
+    SR_TRY(copy_format(lmdb, txn, format, err));
+    *ret = (sr_get_u32(format + FORMAT_FEATURES_AT) & feature) != 0;
+    return SR_OK;
+}
+
 /* A feature is set by the transaction that first writes its data. From then on, a version that
  * would ignore that data rejects the file. Setting it at creation would lock such a version out of
  * files that it can read. This relies on the authentication of "format" at open, and does not
@@ -69,13 +91,7 @@ int sr_lmdb_format_write(struct sr_lmdb *lmdb, MDB_txn *txn, const struct sr_sto
 int sr_lmdb_format_add(struct sr_lmdb *lmdb, MDB_txn *txn, uint32_t feature, struct sr_err *err)
 {
     uint8_t format[FORMAT_BYTES];
-    MDB_val value;
-    SR_TRY(sr_meta_get(lmdb, txn, "format", &value, err));
-    if (value.mv_size != sizeof(format)) {
-        return sr_err_set(err, SR_CORRUPT, "meta: format has %zu bytes", value.mv_size);
-    }
-    /* The value is in LMDB's memory, which must not be modified. */
-    memcpy(format, value.mv_data, sizeof(format));
+    SR_TRY(copy_format(lmdb, txn, format, err));
     if ((sr_get_u32(format + FORMAT_FEATURES_AT) & feature) != 0) {
         return SR_OK;
     }

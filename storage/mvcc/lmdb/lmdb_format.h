@@ -28,7 +28,8 @@
  * decrypt those values. */
 #define SR_STORE_SUBJECTS 8u
 /* Incompatible feature: the cluster has reached feature level 2. A node reads the policy before it
- * checks the level, so 0.9.0 would otherwise report one with issuers as corruption. */
+ * checks the level, so 0.9.0 would otherwise report one with issuers as corruption. Rows of the
+ * table `entries` may then have several items (index/block.h). */
 #define SR_STORE_LEVEL_2 32u
 
 /* Writes the `format` and `check` values to a new file. *@ret_data_key_id is the data key that
@@ -45,5 +46,8 @@ int sr_lmdb_format_check(struct sr_lmdb *lmdb, MDB_txn *txn, const struct sr_sto
  * on the flush thread, in the transaction that first writes such data. It does nothing if the
  * feature is set. */
 int sr_lmdb_format_add(struct sr_lmdb *lmdb, MDB_txn *txn, uint32_t feature, struct sr_err *err);
+/* Sets @ret to whether the incompatible @feature is set, as @txn sees the file. */
+int sr_lmdb_format_has(struct sr_lmdb *lmdb, MDB_txn *txn, uint32_t feature, bool *ret,
+                       struct sr_err *err);
 
 #endif

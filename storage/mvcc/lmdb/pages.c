@@ -36,6 +36,7 @@ struct tables {
     struct sr_page_tree tree; /* of the wanted table */
     bool found;
     bool quick; /* of the tables that grow with the data, check the first leaf only */
+    const struct sr_pages_visitor *log; /* for that table in a full check; NULL: only its order */
 };
 
 /* SR_AGAIN ends a walk without an error. The walk has then checked the pages from the root to the
@@ -102,6 +103,9 @@ static int visit_table(void *arg, struct sr_bytes key, struct sr_bytes value, st
          * through which every search passes. */
         int status = sr_page_tree_walk(tables->file, &tree, &first_leaf, text, err);
         return status == SR_AGAIN ? SR_OK : status;
+    }
+    if (tables->log != NULL && strcmp(text, "log") == 0) {
+        return sr_page_tree_walk(tables->file, &tree, tables->log, text, err);
     }
     if (tables->wanted == NULL || (!same && is_basic(text))) {
         return sr_page_tree_walk(tables->file, &tree,
@@ -193,10 +197,11 @@ int sr_page_file_find(struct sr_page_file *file, const char *name, struct sr_pag
     return check_free(file, err);
 }
 
-int sr_pages_check(const char *path, bool *ret_empty, struct sr_err *err)
+static int check_all(const char *path, const struct sr_pages_visitor *log, bool *ret_empty,
+                     struct sr_err *err)
 {
     SR_AUTO(sr_page_file_close) struct sr_page_file file = {.fd = -1};
-    struct tables tables = {.file = &file};
+    struct tables tables = {.file = &file, .log = log};
     SR_TRY_PREFIX(sr_page_file_open(&file, path, ret_empty, err), err, "%s", path);
 
     if (!*ret_empty) {
@@ -204,6 +209,22 @@ int sr_pages_check(const char *path, bool *ret_empty, struct sr_err *err)
         SR_TRY_PREFIX(check_free(&file, err), err, "%s", path);
     }
     return SR_OK;
+}
+
+int sr_pages_check(const char *path, bool *ret_empty, struct sr_err *err)
+{
+    return check_all(path, NULL, ret_empty, err);
+}
+
+int sr_pages_check_with_log(const char *path, const struct sr_pages_visitor *visitor,
+                            struct sr_err *err)
+{
+    struct sr_pages_visitor log = *visitor;
+    bool empty = false;
+
+    log.compare = sr_page_compare_bytes;
+    SR_TRY(check_all(path, &log, &empty, err));
+    return empty ? sr_err_set(err, SR_CORRUPT, "%s is empty", path) : SR_OK;
 }
 
 int sr_pages_check_start(const char *path, uint64_t bytes_max, bool *ret_fully_checked,

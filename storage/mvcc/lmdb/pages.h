@@ -44,12 +44,16 @@ struct sr_pages_visitor {
  * the caller knows whether one must exist. SR_CORRUPT, SR_FORMAT (not what LMDB 0.9 writes here),
  * SR_IO, or SR_LIMIT or SR_NO_SPACE for a lack of memory or descriptors. */
 int sr_pages_check(const char *path, bool *ret_empty, struct sr_err *err);
-/* The same if @bytes_max is 0 or the file is no larger. Otherwise the tables that grow with the
- * data are checked only from the root to the first leaf. A file that looks truncated gets the full
- * check at any size, to find out whether a table has lost pages. @ret_fully_checked reports which
- * was done. A full check takes seconds per gigabyte, so the rest of a large file is left to the
- * scrub. Until then, readers authenticate each row that they use, and check leaves with the last
- * two functions below. A stale but well-formed page can pass both checks. */
+/* The same for a file that exists, which also passes each row of the table `log` to @visitor. A
+ * caller that needs those rows avoids reading most of the file twice. */
+int sr_pages_check_with_log(const char *path, const struct sr_pages_visitor *visitor,
+                            struct sr_err *err);
+/* Like sr_pages_check if @bytes_max is 0 or the file is no larger. Otherwise the tables that grow
+ * with the data are checked only from the root to the first leaf. A file that looks truncated gets
+ * the full check at any size, to find out whether a table has lost pages. @ret_fully_checked
+ * reports which was done. A full check takes seconds per gigabyte, so the rest of a large file is
+ * left to the scrub. Until then, readers authenticate each row that they use, and check leaves with
+ * the last two functions below. A stale but well-formed page can pass both checks. */
 int sr_pages_check_start(const char *path, uint64_t bytes_max, bool *ret_fully_checked,
                          struct sr_err *err);
 /* Check table @name, whose keys are ordered as bytes, from the key @from to its end. Startup uses

@@ -94,6 +94,14 @@ static inline uint64_t sr_page_u64(const uint8_t *at)
     return value;
 }
 
+/* Returns the address of LMDB's map, which LMDB does not expose. @inside points into a leaf in it
+ * that has been checked, and that therefore starts with its page number. */
+static inline uint8_t *sr_page_map_of(void *inside, size_t page_bytes)
+{
+    uint8_t *page = (uint8_t *)inside - (uintptr_t)inside % page_bytes;
+    return page - sr_page_u64(page) * page_bytes;
+}
+
 /* Open @path and read its meta pages. The newer one selects the trees, so the file must not be
  * written while it is open. @ret_empty is set if the file is missing or empty, as on a new node. In
  * that case and after an error, @file is already closed, and closing it again is harmless. */
@@ -136,6 +144,12 @@ int sr_page_file_find(struct sr_page_file *file, const char *name, struct sr_pag
                       struct sr_err *err);
 
 /* ---- pages_walk.c ---- */
+
+/* Returns the number of children of @page, or 0 if it is not an intact branch page. */
+size_t sr_page_count_children(const uint8_t *page, size_t page_bytes);
+/* Returns the page number of child @i, which must be below that count. @ret_key, unless it is NULL,
+ * gets the separator before the child, which points into @page. That of child 0 has no meaning. */
+uint64_t sr_page_child(const uint8_t *page, size_t page_bytes, size_t i, struct sr_bytes *ret_key);
 
 /* Checks the pages of @tree from visitor->from on, marks them as used, and passes their entries to
  * @visitor. Returns SR_AGAIN if the visitor has stopped the walk. @name is used in errors. The

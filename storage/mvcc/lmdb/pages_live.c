@@ -49,8 +49,7 @@ static int find_map(struct sr_live_pages *live, const struct sr_lmdb *lmdb, stru
     /* The kernel reports and evicts its own pages. If LMDB's have another size, the map stays
      * unknown and nothing is evicted. */
     if (lmdb->page_bytes == (size_t)sysconf(_SC_PAGESIZE)) {
-        uint8_t *page = (uint8_t *)value.mv_data - (uintptr_t)value.mv_data % lmdb->page_bytes;
-        live->file.map = page - sr_page_u64(page) * lmdb->page_bytes;
+        live->file.map = sr_page_map_of(value.mv_data, lmdb->page_bytes);
     }
     return SR_OK;
 }

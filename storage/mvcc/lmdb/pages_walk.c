@@ -140,6 +140,28 @@ bool sr_pages_leaf_is_intact(const void *inside, size_t page_bytes)
            has_valid_nodes(page_bytes, page);
 }
 
+size_t sr_page_count_children(const uint8_t *page, size_t page_bytes)
+{
+    bool is_intact = sr_page_u16(page + 10) == PAGE_BRANCH && has_valid_header(page_bytes, page) &&
+                     has_valid_nodes(page_bytes, page);
+    return is_intact ? count_of(page) : 0;
+}
+
+uint64_t sr_page_child(const uint8_t *page, size_t page_bytes, size_t i, struct sr_bytes *ret_key)
+{
+    struct node node = {0};
+    size_t size;
+
+    /* This is not asserted, because a page in the map can become corrupt after its check. */
+    if (!node_of(page_bytes, page, i, &node, &size)) {
+        node = (struct node){0};
+    }
+    if (ret_key != NULL) {
+        *ret_key = node.key;
+    }
+    return node.child;
+}
+
 /* ---- Order ---- */
 
 /* The keys of the log table are unencrypted, so its reader can afford to check their order too. A

@@ -13,11 +13,13 @@
 
 #include <sys/mman.h>
 
-#define GAP_PAGES   32  /* a larger step in either direction starts a new run */
-#define RUN_MIN     4   /* forward steps before a run counts; a small get has fewer */
-#define CHUNK_PAGES 32  /* the kernel may truncate longer advice */
-#define AHEAD_MAX   512 /* pages; bounds what is read in vain when a run ends */
-#define LINE_BYTES  64  /* of the CPU cache */
+#define GAP_PAGES         32  /* a larger step in either direction starts a new run */
+#define RUN_MIN           4   /* forward steps before a run counts; a small get has fewer */
+#define CHUNK_PAGES       32  /* the kernel may truncate longer advice */
+#define AHEAD_MAX         512 /* pages; bounds what is read in vain when a run ends */
+#define SPARSE_STEP_PAGES 4   /* a run is sparse if its steps are larger on average */
+#define SPARSE_RUN_MIN    128 /* forward steps before a sparse run counts */
+#define LINE_BYTES        64  /* of the CPU cache */
 
 /* Requests all cache lines of a page at once, so that a search or scan within it does not wait for
  * memory at each row. */
@@ -53,6 +55,15 @@ static void request(uint8_t *begin, size_t size)
     }
 }
 
+/* In a large store, the records of one subject form such a run (log_ahead.h explains the gaps).
+ * Reading the pages in between would multiply the bytes from the disk, and displace useful pages
+ * from the cache. A long run is probably a scan of the table, which will need those pages too. */
+static bool is_short_and_sparse(const struct sr_read_ahead *ahead)
+{
+    return ahead->run < SPARSE_RUN_MIN &&
+           ahead->page - ahead->first > SPARSE_STEP_PAGES * ahead->run;
+}
+
 void sr_read_ahead(struct sr_read_ahead *ahead, void *at, size_t page_bytes)
 {
     uintptr_t page = (uintptr_t)at / page_bytes;
@@ -66,7 +77,7 @@ void sr_read_ahead(struct sr_read_ahead *ahead, void *at, size_t page_bytes)
     }
     if (page + GAP_PAGES < ahead->page || page > ahead->page + GAP_PAGES) {
         /* This also clears `requested`, which would suppress all advice after a jump backward. */
-        *ahead = (struct sr_read_ahead){.page = page};
+        *ahead = (struct sr_read_ahead){.page = page, .first = page};
     }
     /* Further rows of one page, and small backward steps, neither extend nor end the run. */
     if (page <= ahead->page) {
@@ -81,6 +92,9 @@ void sr_read_ahead(struct sr_read_ahead *ahead, void *at, size_t page_bytes)
      * longest. */
     __builtin_prefetch(begin + page_bytes);
     sr_prefetch_page(begin);
+    if (ahead->only_prefetches || is_short_and_sparse(ahead)) {
+        return;
+    }
     /* The window grows with the run, so a short range wastes little. `requested` keeps each chunk
      * from being requested again at every page. It starts no earlier than the current page, because
      * it is 0 in a new run, and a gap can pass it. */

@@ -29,11 +29,13 @@ void sr_prefetch_page(const uint8_t *page);
  * a write transaction are outside the map. */
 struct sr_read_ahead {
     bool is_disabled;
-    uintptr_t page; /* the furthest of the run; a distant access starts a new run */
+    bool only_prefetches; /* into the CPU cache, because log_ahead.h requests the pages */
+    uintptr_t page;       /* the furthest of the run; a distant access starts a new run */
     /* Earlier pages have been requested. Successive windows overlap, and would otherwise repeat the
      * system calls for them. */
     uintptr_t requested;
-    size_t run; /* forward steps to nearby pages; the first few request nothing */
+    uintptr_t first; /* the page at which the run has started */
+    size_t run;      /* forward steps to nearby pages; the first few request nothing */
 };
 
 /* Records an access to @at in LMDB's map. If access is sequential, requests the following pages, in

@@ -13,6 +13,7 @@
 #include <string.h>
 
 #include "base/check.h"
+#include "storage/mvcc/lmdb/pages.h"
 #include "storage/mvcc/lmdb/record.h"
 
 static uint64_t hash_bytes(const struct sr_table_digests *digests, const void *data, size_t size)
@@ -137,14 +138,48 @@ void sr_table_digest_remove(struct sr_table_digests *digests, enum sr_digest_tab
     digests->sums[table] -= hash_row(digests, table, key, (MDB_val){0});
 }
 
+static const char *const names[SR_DIGEST_TABLES] = {"meta",    "log",     "lease",  "attached",
+                                                    "request", "entries", "control"};
+
+static int compare_sum(const struct sr_table_digests *digests, enum sr_digest_table table,
+                       uint64_t sum, struct sr_err *err)
+{
+    return sum == digests->sums[table]
+               ? SR_OK
+               : sr_err_set(err, SR_CORRUPT, "%s: a row was removed, added, or replaced",
+                            names[table]);
+}
+
+struct log_sum {
+    const struct sr_table_digests *digests;
+    uint64_t sum;
+};
+
+static int add_log_row(void *arg, struct sr_bytes key, struct sr_bytes value, struct sr_err *err)
+{
+    struct log_sum *log = arg;
+
+    (void)err;
+    log->sum += hash_row(log->digests, SR_DIGEST_LOG, sr_lmdb_val(key), sr_lmdb_val(value));
+    return SR_OK;
+}
+
+int sr_table_digest_verify_file(const struct sr_table_digests *digests, const char *path,
+                                struct sr_err *err)
+{
+    struct log_sum log = {.digests = digests};
+    const struct sr_pages_visitor visitor = {.entry = add_log_row, .arg = &log};
+
+    SR_TRY(sr_pages_check_with_log(path, &visitor, err));
+    return compare_sum(digests, SR_DIGEST_LOG, log.sum, err);
+}
+
 int sr_table_digest_verify(const struct sr_table_digests *digests, enum sr_digest_table table,
                            MDB_txn *txn, MDB_dbi dbi, struct sr_err *err)
 {
     /* Links share the index with versions, so the sum of that table's rows would not match.
      * index_check.c sums the links separately. */
     sr_check(table < SR_DIGEST_LINKS);
-    static const char *const names[SR_DIGEST_TABLES] = {"meta",    "log",     "lease",  "attached",
-                                                        "request", "entries", "control"};
     MDB_cursor *cursor = NULL;
     MDB_val key = {0};
     MDB_val value = {0};
@@ -162,8 +197,5 @@ int sr_table_digest_verify(const struct sr_table_digests *digests, enum sr_diges
     if (code != MDB_NOTFOUND) {
         return sr_lmdb_failed(code, names[table], err);
     }
-    return sum == digests->sums[table]
-               ? SR_OK
-               : sr_err_set(err, SR_CORRUPT, "%s: a row was removed, added, or replaced",
-                            names[table]);
+    return compare_sum(digests, table, sum, err);
 }

@@ -89,6 +89,10 @@ int sr_table_digest_append(struct sr_table_digests *digests, enum sr_digest_tabl
 void sr_table_digest_remove(struct sr_table_digests *digests, enum sr_digest_table table,
                             MDB_val key);
 
+/* Checks all pages of the file @path (pages.h), and in the same pass compares the rows of the log
+ * with @digests, which must belong to the file's last commit. Errors as of sr_pages_check. */
+int sr_table_digest_verify_file(const struct sr_table_digests *digests, const char *path,
+                                struct sr_err *err);
 /* Read the rows of @dbi, which is @table, and compare them with @digests. The pages must have been
  * checked, because this reads through LMDB, which can crash on a corrupt one. The two digests of
  * links have no table, and cannot be passed. Any thread, but @digests must belong to the commit

@@ -167,10 +167,12 @@ static void update_use(struct sr_shares *shares, struct sr_space *space, uint64_
 static int64_t space_limit(const struct sr_share *share, const struct sr_space *space,
                            size_t resource)
 {
-    /* The audit log may outgrow its budget. What it can exhaust is the database. */
+    /* The audit log may outgrow its budget. What it can exhaust is the database, in which it has
+     * more space than puts. Otherwise a writer near the quota would leave no share for reads. */
     size_t pool = resource == SR_RESOURCE_AUDIT ? SR_RESOURCE_DATABASE : resource;
-    int64_t left =
-        space->capacities[pool] - larger(space->totals[pool] - share->quotas[resource].used, 0);
+    int64_t capacity =
+        resource == SR_RESOURCE_AUDIT ? space->read_limit_bytes : space->capacities[pool];
+    int64_t left = capacity - larger(space->totals[pool] - share->quotas[resource].used, 0);
     if (!sr_share_is_limited(share)) {
         /* Even the only application is held to the capacity of the tables in memory, which could
          * otherwise outgrow a small node. The database needs no such bound here, because the space
@@ -179,7 +181,7 @@ static int64_t space_limit(const struct sr_share *share, const struct sr_space *
         bool is_exempt = share->shares->percent == 0 || share->kind == SR_IDENTITY_ADMINISTRATOR;
         return takes_memory && !is_exempt ? left : INT64_MAX;
     }
-    if (pool == SR_RESOURCE_DATABASE && space->totals[pool] > space->capacities[pool]) {
+    if (pool == SR_RESOURCE_DATABASE && space->totals[pool] > capacity) {
         return INT64_MAX; /* the space alarm takes over, and permits deletes */
     }
     if (resource == SR_RESOURCE_RESPONSES) {

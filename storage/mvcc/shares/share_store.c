@@ -74,6 +74,7 @@ struct sr_space sr_store_space(struct sr_store *store)
                        /* The other half is for responses that have started. */
                        [SR_RESOURCE_RESPONSES] = (int64_t)sr_budget(SR_BUDGET_RESPONSES) / 2}};
     sr_system_record_unref(erasure);
+    space.read_limit_bytes = sr_gauge_read(&metrics->read_limit_bytes);
     /* The mutex also keeps the flush thread from releasing the memtables. */
     pthread_mutex_lock(&store->mutex);
     space.totals[SR_RESOURCE_SUBJECTS] = store->published.subjects.rows;

@@ -125,6 +125,7 @@ struct sr_share {
 struct sr_space {
     int64_t totals[SR_SPACE_RESOURCES]; /* only those of stored resources need to be set */
     int64_t capacities[SR_SPACE_RESOURCES];
+    int64_t read_limit_bytes; /* the size of the database up to which audit entries are accepted */
     /* These two give the fraction of the history that was removed since the last refresh, and thus
      * of the obsolete_bytes to return. */
     int64_t revision;

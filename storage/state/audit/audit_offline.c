@@ -105,8 +105,10 @@ int sr_audit_record_origin(struct sr_store *store, const struct sr_audit_origin 
         strstr(origin->detail, "was_authenticated=") == NULL) {
         sr_audit_detail(&description, "was_authenticated", "%d", sr_users_auth_enabled(store));
     }
-    /* The earlier entries of the chain are that cluster's. The ID is 0 if the log starts here. */
+    /* The earlier entries of the chain are that cluster's. The ID is 0 if the log starts here.
+     * A promotion leaves the ID in the audit state unchanged, so the caller's takes precedence. */
     if (from != 0) {
+        from = origin->from_cluster_id != 0 ? origin->from_cluster_id : from;
         sr_audit_detail(&description, "from_cluster", "%016" PRIx64, from);
     }
     sr_audit_detail(&description, "cluster", "%016" PRIx64, store->options.cluster_id);

@@ -25,6 +25,8 @@ struct sr_audit_origin {
     /* The time of the entries, since 1970. The caller supplies it, because apply must not read a
      * clock. */
     uint64_t time_ms;
+    /* The cluster whose backups or disk are the source; 0: take it from the audit state. */
+    uint64_t from_cluster_id;
     /* Starts an audit log if the state has none. Set it if the new cluster's policy enables
      * auditing. Its log would otherwise begin only when a node runs, and not show where the records
      * came from. */

@@ -12,8 +12,8 @@
  * read. `superseded` has the digests of the newest backups that the targets have now. Whatever is
  * in the second and not in the first is a remainder, and is kept:
  *
- *    unread ──access merge──► records ──backup discard──► inherited: its keys are deleted
- *       └──────────────────backup discard─────────────────────▲
+ *    unread ──takeover merge──► records ──takeover discard──► inherited: its keys are deleted
+ *       └───────────────────takeover discard────────────────────────▲
  *
  * A takeover can also find that the last backups of a cluster are missing. No survey will find
  * those, so the catalog lists that cluster in `missing_backups_of`, until a discard (decision

@@ -30,6 +30,18 @@ bool sr_cluster_alarm_is_before(const Strongroom__AlarmInfo *a, const Strongroom
     return a->member_id < b->member_id || (a->member_id == b->member_id && a->alarm < b->alarm);
 }
 
+/* A member raises its NOSPACE alarm again when it loses or regains the space for audited reads. */
+static void update_alarm(struct sr_membership_builder *builder, size_t at,
+                         const Strongroom__AlarmInfo *alarm)
+{
+    if (builder->alarms[at]->has_space_for_reads != alarm->has_space_for_reads) {
+        builder->alarm = *builder->alarms[at];
+        builder->alarm.has_space_for_reads = alarm->has_space_for_reads;
+        builder->alarms[at] = &builder->alarm;
+        builder->changed = true;
+    }
+}
+
 enum sr_api_error sr_alarm_apply_raise(struct sr_membership_builder *builder,
                                        const Strongroom__AlarmInfo *alarm)
 {
@@ -41,7 +53,9 @@ enum sr_api_error sr_alarm_apply_raise(struct sr_membership_builder *builder,
         sr_cluster_member(&builder->membership, alarm->member_id) == NULL) {
         return SR_API_MEMBER_NOT_FOUND;
     }
-    if (find_alarm(&builder->membership, alarm) < builder->membership.n_alarms) {
+    size_t existing = find_alarm(&builder->membership, alarm);
+    if (existing < builder->membership.n_alarms) {
+        update_alarm(builder, existing, alarm);
         return SR_API_NONE;
     }
     sr_check(builder->membership.n_alarms < SR_ALARMS_MAX); /* there are no duplicates */

@@ -52,8 +52,9 @@ bool sr_cluster_has_removed(const Strongroom__Membership *membership, uint64_t i
 enum {
     SR_ALARM_NO_SPACE = 1,
     SR_ALARM_CORRUPT = 2,
-    SR_ALARM_CORRUPT_HERE = 4, /* raised against this member, which must not serve */
-    SR_ALARM_NO_PUTS = 8       /* too few voters have disk space (decision 0015) */
+    SR_ALARM_CORRUPT_HERE = 4,     /* raised against this member, which must not serve */
+    SR_ALARM_NO_PUTS = 8,          /* too few voters have disk space (decision 0015) */
+    SR_ALARM_NO_AUDITED_READS = 16 /* too few have even the space for those (decision 0486) */
 };
 /* Any thread: returns the active alarms, as bits. Costs one atomic read. The API checks them when
  * it admits a call, so they are kept apart from the membership's list. They follow the last

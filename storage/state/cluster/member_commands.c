@@ -318,7 +318,7 @@ static bool is_other_directory(const Strongroom__MemberInfo *member,
 }
 
 /* Applies the attributes that a node reports about itself. Its name never changes, because its
- * certificate has the same name. Neither does the region of a standby, which was checked against
+ * certificate is issued for it. Neither does the region of a standby, which was checked against
  * the allowed regions when it was added. A report without a region keeps the stored one. */
 static enum sr_api_error apply_attributes(struct sr_membership_builder *builder,
                                           const Strongroom__MemberInfo *reported)

@@ -34,6 +34,23 @@ static bool affects_quorum(const Strongroom__Membership *membership, uint32_t ty
     return sr_cluster_has_alarm(membership, 0, type) || voters - affected <= voters / 2;
 }
 
+/* Whether a majority of the voters has space for audited reads. Without one, the reads at a member
+ * with a larger disk would use up the reserve of the others, and then nothing could be deleted. An
+ * alarm for the entire cluster does not count, because it comes from a person and not a disk. */
+static bool quorum_has_space_for_reads(const Strongroom__Membership *membership)
+{
+    size_t voters = 0;
+    size_t full = 0;
+    for (size_t i = 0; i < membership->n_members; i++) {
+        const Strongroom__MemberInfo *member = membership->members[i];
+        const Strongroom__AlarmInfo *alarm =
+            sr_cluster_alarm(membership, member->id, ETCDSERVERPB__ALARM_TYPE__NOSPACE);
+        voters += member->voter;
+        full += member->voter && alarm != NULL && !alarm->has_space_for_reads;
+    }
+    return full == 0 || voters - full > voters / 2;
+}
+
 /* Returns the SR_ALARM_* bits for the member @own_id.
  *
  * Unlike in etcd, one full disk or one diverged member does not stop the writes of the others,
@@ -56,6 +73,7 @@ static unsigned alarms_of(const Strongroom__Membership *membership, uint64_t own
         }
     }
     alarms |= affects_quorum(membership, ETCDSERVERPB__ALARM_TYPE__NOSPACE) ? SR_ALARM_NO_PUTS : 0u;
+    alarms |= quorum_has_space_for_reads(membership) ? 0u : SR_ALARM_NO_AUDITED_READS;
     alarms |= affects_quorum(membership, ETCDSERVERPB__ALARM_TYPE__CORRUPT) ? SR_ALARM_CORRUPT : 0u;
     return alarms;
 }

@@ -16,6 +16,9 @@
  *
  * This file dispatches the commands, and records the progress of the key holders. It calls step.c
  * for the erasure of one subject, and configure.c for patterns. All three use builder.c.
+ *
+ * In docs/erasure-path.md, which follows an erasure through all folders, this is part of steps 1,
+ * 5, 6, and 7.
  */
 #include "storage/state/erasure/erasure_command.h"
 

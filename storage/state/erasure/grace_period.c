@@ -9,6 +9,8 @@
  * already counting. A period starts after the first advance that follows its request, because that
  * advance includes time before the request. Due dates are estimates for clients, and decide
  * nothing.
+ *
+ * In docs/erasure-path.md, which follows an erasure through all folders, this is part of step 3.
  */
 #include "storage/state/erasure/grace_period.h"
 

@@ -9,6 +9,8 @@
  * wipe removes one. An administrator records that, or a member whose listing of a former location
  * shows no keys. A full list merges its oldest entries, so it neither loses a copy nor blocks the
  * removal of a member.
+ *
+ * In docs/erasure-path.md, which follows an erasure through all folders, this is part of step 7.
  */
 #include "storage/state/erasure/key_copies.h"
 

@@ -8,6 +8,9 @@
  *
  * These rows are kept forever, and must not name an erased person. So only the copy of the last
  * dropped request has its subject, until the subject gets a certificate.
+ *
+ * In docs/erasure-path.md, which follows an erasure through all folders, this is part of steps 1
+ * and 7.
  */
 #include "storage/state/erasure/register.h"
 

@@ -5,7 +5,7 @@
  * change that another cluster must repeat after a takeover.
  *
  * The control row of an erasure is kept forever, so it has only a hash of the subject. To repeat
- * that erasure, `strongroom access merge` needs the subject itself, which only the keys of its
+ * that erasure, `strongroom takeover merge` needs the subject itself, which only the keys of its
  * records have. A client that listed those would appear in the audit log of every person.
  */
 #ifndef SR_STORAGE_STATE_ERASURE_RESOLVE_H

@@ -11,6 +11,9 @@
  * limited number of erasures that no retention opposes, and without a grace period, it destroys the
  * key at once (decision 0401). Below feature level 2, there is no register, and each request hides
  * its subject.
+ *
+ * In docs/erasure-path.md, which follows an erasure through all folders, this is part of steps 1,
+ * 2, and 3.
  */
 #include "storage/state/erasure/step.h"
 

@@ -9,6 +9,9 @@
  * Each step starts a key epoch, so the erasure state is uploaded with the keys, and a restore
  * rejects an older copy. Each step finishes its revision, because the state's link in the state
  * hash follows it.
+ *
+ * In docs/erasure-path.md, which follows an erasure through all folders, this is part of steps 2
+ * and 4.
  */
 #include "storage/state/erasure/step_internal.h"
 

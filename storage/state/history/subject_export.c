@@ -14,10 +14,12 @@
 #include <string.h>
 
 #include "base/rfc3339.h"
+#include "proto/level.h"
 #include "proto/message.h"
 #include "proto/rejection.h"
 #include "storage/mvcc/erasure/hidden.h"
 #include "storage/mvcc/history/retention.h"
+#include "storage/state/cluster/cluster.h"
 #include "storage/state/erasure/retain_until.h"
 #include "storage/state/history/subject_export_parts.h"
 
@@ -77,6 +79,15 @@ static void pack_token(struct sr_subject_export *export, bool no_audit)
     append_sized(out, export->subject);
     append_sized(out, sr_buf_bytes(&export->last_key));
     append_sized(out, sr_buf_bytes(&export->list_token));
+    /* A node of release 0.9.0 may get the next request, and would reject a longer token. */
+    bool may_extend = sr_store_feature_level(sr_view_store(export->view)) >= SR_LEVEL_MOVED_ENTRIES;
+    for (size_t i = 0; may_extend && i < SR_AUDIT_GAP_COUNT; i++) {
+        const struct sr_audit_period *period = &export->coverage.gaps[i];
+        if (period->count > 1) {
+            sr_buf_append_u64(out, period->first_until_ms);
+            sr_buf_append_u64(out, period->last_from_ms);
+        }
+    }
 }
 
 static bool is_key_of(struct sr_bytes subject, struct sr_bytes key)
@@ -99,6 +110,14 @@ static bool unpack_token(struct sr_subject_export *export,
     struct sr_bytes subject = sr_read_bytes(&reader, sr_read_u32(&reader));
     struct sr_bytes key = sr_read_bytes(&reader, sr_read_u32(&reader));
     struct sr_bytes list_token = sr_read_bytes(&reader, sr_read_u32(&reader));
+    for (size_t i = 0; !reader.failed && sr_reader_left(&reader) > 0 && i < SR_AUDIT_GAP_COUNT;
+         i++) {
+        struct sr_audit_period *period = &export->coverage.gaps[i];
+        if (period->count > 1) {
+            period->first_until_ms = sr_read_u64(&reader);
+            period->last_from_ms = sr_read_u64(&reader);
+        }
+    }
     /* Only the subject is authorized, so a blob must be in it. sr_versions_list checks its own
      * token. */
     if (reader.failed || sr_reader_left(&reader) > 0 || no_audit != (request->no_audit != 0) ||

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Finishes `strongroom access merge`. After a takeover, the superseded cluster's backups can have
+ * Finishes `strongroom takeover merge`. After a takeover, the superseded cluster's backups can have
  * changes of access, such as legal holds, that this cluster lacks. No erasure or purge is carried
  * out while they are unread. An operator carries the changes over, and then requests this action,
  * which names the backups by the digests of their manifests, and lists their revoked certificates.

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * The pending action that finishes `strongroom access merge` (decision 0211). That command reads a
- * remainder, which is what a superseded cluster has left in its backups, and carries over its
+ * The pending action that finishes `strongroom takeover merge` (decision 0211). That command reads
+ * a remainder, which is what a superseded cluster has left in its backups, and carries over its
  * control rows: facts such as users and legal holds. Erasures are blocked until this action marks
  * the backups as read. It needs a second administrator, or the end of the grace period.
  *

@@ -41,6 +41,8 @@ static void code_position(struct sr_review_codec *codec, void *fields)
         sr_review_code_number(codec, &coverage->gaps[i].count);
         sr_review_code_number(codec, &coverage->gaps[i].from_ms);
         sr_review_code_number(codec, &coverage->gaps[i].until_ms);
+        sr_review_code_number(codec, &coverage->gaps[i].first_until_ms);
+        sr_review_code_number(codec, &coverage->gaps[i].last_from_ms);
     }
 }
 

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
  * Collects the evidence of a subject's last erasure. The register has that from feature level 2 on.
- * An earlier erasure has no row there, and is reconstructed from the audit log (decision 0350):
+ * An earlier erasure has no row there, and is reconstructed from the audit log (decision 0401):
  *
  *    erasure.erase                    a request; without a grace period, also the only step
  *    erasure.cancel                   withdraws the request, also on behalf of a legal hold

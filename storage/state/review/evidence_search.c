@@ -12,6 +12,8 @@
  *    has returned. No other step reads the subject's accesses, of which there can be millions.
  *
  * If the state of the subject changes meanwhile, the search starts over.
+ *
+ * In docs/erasure-path.md, which follows an erasure through all folders, this is part of step 8.
  */
 #include "proto/erasure_delay.h"
 #include "proto/message.h"

@@ -49,7 +49,7 @@ int sr_control_install_omit(struct sr_control_install *install, int status, cons
     /* Running the restore again would fail too, so the message names the remedy. */
     if (status == SR_LIMIT && install->command == NULL) {
         return sr_err_prefix(err, "the sources cannot be combined (exclude a cluster with "
-                                  "--distrust, and use `strongroom access merge` afterward)");
+                                  "--distrust, and use `strongroom takeover merge` afterward)");
     }
     /* A failure of OpenSSL is this node's own. The other members make the change, so omitting it
      * would let this one diverge. */

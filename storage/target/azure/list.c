@@ -198,5 +198,7 @@ int sr_azure_list_versions(struct sr_target *target, const char *prefix, sr_targ
     struct sr_listing listing = sr_azure_listing(sr_bucket_of(target), prefix,
                                                  "deleted,snapshots,uncommittedblobs,versions");
     SR_TRY(sr_listing_run(&listing, each, arg, err));
+    /* The probe may not have detected that, and this listing is taken as proof of a
+     * deletion. */
     return sr_azure_check_namespace(sr_azure_of(listing.bucket), err);
 }

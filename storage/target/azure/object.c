@@ -127,6 +127,7 @@ int sr_azure_remove_unchecked(struct sr_target *target, const char *name, struct
     struct sr_bucket_request request = {.method = SR_HTTP_DELETE,
                                         .address = sr_bucket_address(bucket, name, ""),
                                         .prepare = include_snapshots};
+    /* A blob that is not found can still have previous versions, so the listing follows anyway. */
     int deleted = sr_bucket_request_run(bucket, &request, err);
     if (deleted != SR_NOT_FOUND) {
         SR_TRY(deleted);

@@ -110,6 +110,7 @@ static void append_resource(const struct sr_bucket_request *request, struct sr_b
         size = strcspn(at, "&");
         char *parameter = curl_easy_unescape(NULL, at, (int)size, NULL);
         sr_check(parameter != NULL && strchr(parameter, '=') != NULL);
+        /* Only the first "=" separates the name. A block's ID can contain more. */
         parameter[strcspn(parameter, "=")] = ':';
         sr_buf_append_u8(out, '\n');
         sr_buf_append_text(out, parameter);

@@ -80,6 +80,7 @@ static int address_block(struct sr_parts *parts, struct sr_part *part, struct sr
     struct azure_put *put = (struct azure_put *)parts;
     SR_AUTO(sr_buf_close) struct sr_buf id = {0};
     SR_AUTO(sr_buf_close) struct sr_buf query = {0};
+    /* An object of one part has no blocks, and so needs no such request. */
     if (part->number == 1) {
         SR_TRY_PREFIX(adopt_block_id_size(put, err), err, "list the uncommitted blocks");
     }
@@ -115,6 +116,7 @@ static void add_attributes(struct sr_bucket_request *request)
     if (put->parts.sent_count == 0) {
         sr_bucket_header(request, "x-ms-blob-type", "BlockBlob");
     }
+    /* The service then rejects the commit if another writer has created the blob meanwhile. */
     if (put->is_conditional) {
         sr_bucket_header(request, "if-none-match", "*");
     }

@@ -2,6 +2,9 @@
  *
  * Validates the settings that all buckets share. No request is sent, so mistakes are reported at
  * startup, even if the service is unreachable.
+ *
+ * A bucket owns a copy of its configuration, because it can outlive the policy that it was opened
+ * for. sr_bucket_close accepts a bucket whose initialization has failed at any point.
  */
 #include "storage/target/bucket/bucket.h"
 
@@ -29,6 +32,8 @@ bool sr_bucket_consists_of(const char *text, const char *allowed, size_t min, si
 
 void sr_bucket_copy_word(char *out, size_t size, const char *text)
 {
+    /* The text comes from a server, and goes into logs and errors. Anything but a plain word is
+     * dropped, because a response can echo the request with its credentials. */
     (void)snprintf(out, size, "%s",
                    sr_bucket_consists_of(text, SR_BUCKET_WORD, 0, size - 1) ? text : "");
 }
@@ -83,6 +88,7 @@ int sr_bucket_set_path(struct sr_bucket *bucket, const char *path, struct sr_err
         return sr_err_set(err, SR_INVALID,
                           "invalid prefix: its components must not be empty, \".\", or \"..\"");
     }
+    /* Without the slash, the prefix "a" would also list the objects of a target with "ab". */
     bucket->prefix[size] = '/';
     return SR_OK;
 }
@@ -116,6 +122,7 @@ static int parse_endpoint(struct sr_bucket *bucket, const char *endpoint, bool *
     if (size == 0 || size > 255 || strcspn(host, "/?#@ ") < size) {
         return sr_err_set(err, SR_INVALID, "endpoint must be https://HOST or https://HOST:PORT");
     }
+    /* Tokens and signatures would otherwise cross a network unencrypted. */
     if (*ret_plain && !is_loopback(host)) {
         return sr_err_set(err, SR_REJECTED, "an endpoint without TLS must be a loopback address");
     }
@@ -176,6 +183,8 @@ void sr_bucket_add_version(const struct sr_bucket *bucket, const char *name, con
 
 const char *sr_bucket_name_of(const struct sr_bucket *bucket, const char *key)
 {
+    /* A bucket can be shared. An object that we could not have stored is ignored in every
+     * listing. */
     size_t size = strlen(bucket->prefix);
     return strncmp(key, bucket->prefix, size) == 0 && sr_target_name_is_valid(key + size)
                ? key + size
@@ -197,6 +206,7 @@ static int check_texts(const struct sr_target_config *config, struct sr_err *err
         return sr_err_set(err, SR_INVALID,
                           "credentials must come from a file or from a command, not both");
     }
+    /* The setting is not treated as a secret. */
     if (config->proxy != NULL && strchr(config->proxy, '@') != NULL) {
         return sr_err_set(err, SR_INVALID, "proxy: must contain no credentials");
     }

@@ -30,6 +30,7 @@ static void prepare_download(struct sr_bucket_request *request)
 {
     struct download *download = request->arg;
     char range[64];
+    /* An empty object has no valid range, so a request for all of an object has none. */
     if (download->next == 0 && download->end == 0) {
         return;
     }
@@ -51,9 +52,12 @@ static int check_response(struct download *download, const struct sr_http_respon
     struct sr_err *err = &download->request.err;
     const char *version = sr_http_header(response, download->version_header);
     bool ranged = response->status == 206;
+    /* A server that ignores the range starts again at the first byte, which the caller already
+     * has. */
     if (download->next != 0 && (!ranged || response->range_begin != download->next)) {
         return sr_err_set(err, SR_FORMAT, "the server does not support range requests");
     }
+    /* Not every service gets if-match, and a server can ignore it. */
     if (download->version[0] != 0 && strcmp(download->version, version) != 0) {
         return sr_err_set(err, SR_CORRUPT, "the object was replaced during the read");
     }
@@ -76,6 +80,7 @@ static int on_download(void *arg, const struct sr_http_response *response, const
                        size_t size)
 {
     struct download *download = arg;
+    /* The count starts again with each attempt, so each response is checked. */
     bool first = download->request.exchange.received_bytes == size;
     if (first) {
         SR_TRY(check_response(download, response));

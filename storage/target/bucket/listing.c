@@ -3,6 +3,9 @@
  * Reads the pages of a listing. Only the absence of a token ends it, because a page can be short or
  * even empty. Each page is read completely before its entries are visited, so a visitor can make
  * requests of its own.
+ *
+ * Pruning and erasure conclude from a listing that an object is gone. So a listing that cannot be
+ * completed is an error, and never a shorter list.
  */
 #include "storage/target/bucket/listing.h"
 
@@ -165,6 +168,7 @@ int sr_listing_run_hidden(const struct sr_listing *listing, sr_target_each_cb ea
 {
     struct group group = {.receiver = {each, arg}};
     SR_TRY(visit_all(listing, add_to_group, &group, err));
+    /* No further name ends the last group. */
     return finish_group(&group, err);
 }
 
@@ -179,6 +183,7 @@ struct removal {
 static int remove_entry(void *arg, const struct sr_listing_entry *entry, struct sr_err *err)
 {
     struct removal *removal = arg;
+    /* The listing also has the longer names that start with this one, such as its mirror. */
     if (strcmp(entry->object.name, removal->listing->prefix) != 0) {
         return SR_OK;
     }
@@ -193,6 +198,8 @@ int sr_listing_remove(const struct sr_listing *listing, sr_listing_remove_cb rem
 {
     struct removal removal = {.listing = listing, .remove_copy = remove_copy};
     int status = visit_all(listing, remove_entry, &removal, err);
+    /* That is from the listing itself. The caller would take it for an object that is already
+     * gone. */
     if (status == SR_NOT_FOUND) {
         return sr_err_set(err, SR_REJECTED, "bucket not found");
     }

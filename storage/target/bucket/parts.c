@@ -2,12 +2,18 @@
  *
  * Keeps a buffer for each part that is being uploaded, and one more that is being filled. The
  * requests advance whenever the caller writes, so an upload needs no thread of its own.
+ *
+ * A slot is free, filling, or in flight, and at most one is filling. A full part is sent only when
+ * more data follows. So the last part is never empty, and an object that fits into one part can
+ * still be sent in a single request. A slot keeps its data until its request completes, because
+ * each retry sends it again.
  */
 #include "storage/target/bucket/parts.h"
 
 #include <string.h>
 
 #include "base/alloc.h"
+#include "base/check.h"
 
 #define PARTS_MAX          10000 /* S3's limit per upload; Azure's is higher */
 #define EXPECTED_PARTS_MAX 8000
@@ -79,6 +85,7 @@ static int acquire_part(struct sr_parts *parts, struct sr_part **ret, struct sr_
 static uint64_t part_speed(struct sr_bucket *bucket)
 {
     uint64_t speed = bucket->config.bytes_per_second / bucket->config.upload_concurrency;
+    /* Rounding down to 0 would remove the limit. */
     return bucket->config.bytes_per_second > 0 && speed == 0 ? 1 : speed;
 }
 
@@ -105,6 +112,8 @@ static int wait_for_parts(struct sr_parts *parts, struct sr_err *err)
 /* Starts to send the part that was being filled, with the next number. */
 static int send_filled(struct sr_parts *parts, struct sr_err *err)
 {
+    /* A flush follows a write that has left data here. */
+    sr_check(parts->filling != NULL);
     struct sr_part *part = parts->filling;
     if (parts->sent_count == PARTS_MAX) {
         return sr_err_set(err, SR_LIMIT,
@@ -127,6 +136,8 @@ void sr_parts_init(struct sr_parts *parts, struct sr_bucket *bucket,
                    const struct sr_target_put_options *options)
 {
     size_t size = (size_t)bucket->config.part_bytes;
+    /* The number of parts is limited, so a large object needs larger ones. The lower limit used
+     * here leaves space for an object that exceeds its estimate. */
     size_t needed = (size_t)(options->expected_bytes / EXPECTED_PARTS_MAX);
     size = options->single_request_bytes > size ? options->single_request_bytes : size;
     parts->bucket = bucket;

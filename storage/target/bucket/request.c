@@ -172,6 +172,7 @@ static int make_headers(struct sr_bucket_request *request)
     if (!request->has_digest && !digest_body(request)) {
         return sr_err_set(&request->err, SR_CRYPTO, "failed to hash the request body");
     }
+    /* `prepare` runs for each attempt, because a resumed download needs another range. */
     drop_headers(request);
     if (request->prepare != NULL) {
         request->prepare(request);
@@ -236,6 +237,8 @@ static struct sr_retry_decision without_credentials(int status)
  * not counting reads while their provider is unavailable. */
 static void renew_credentials(struct sr_bucket_request *request)
 {
+    /* If another request has loaded new ones since this attempt was signed, those are tried
+     * first. */
     if (request->credentials_count != request->bucket->credentials_count ||
         request->credentials_renewed || request->best_effort) {
         return;
@@ -274,6 +277,7 @@ static void attempt(struct sr_bucket_request *request)
 {
     struct sr_bucket *bucket = request->bucket;
     struct sr_http_exchange *exchange = &request->exchange;
+    /* A best-effort request cleans up after a canceled upload, so it must still be sent. */
     if (atomic_load(&bucket->base.canceled) && !request->best_effort) {
         end_request(request, sr_err_set(&request->err, SR_CLOSED, "the node is shutting down"));
         return;
@@ -350,6 +354,7 @@ static void finish_attempt(struct sr_bucket_request *request)
         end_request(request, exchange->data_status);
         return;
     }
+    /* A stall also aborts from the callback, but http.c reports that as a timeout. */
     if (exchange->result == CURLE_ABORTED_BY_CALLBACK) {
         end_request(request, sr_err_set(&request->err, SR_CLOSED, "the node is shutting down"));
         return;

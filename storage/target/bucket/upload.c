@@ -1,6 +1,10 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
  * Reads the metadata of an uploaded object back, and compares it with what was sent.
+ *
+ * The response to the request that creates an object can be lost, and its repetition then fails
+ * because the object exists. So each upload stores a random ID with its object. That ID, and not
+ * the response, decides whether the stored object is ours.
  */
 #include "storage/target/bucket/upload.h"
 
@@ -38,6 +42,7 @@ static int check_content(const struct sr_upload *upload, const struct sr_target_
     if (strcmp(stored->checksum, upload->checksum) != 0) {
         return sr_err_set(err, SR_CORRUPT, "verify the upload: checksum mismatch");
     }
+    /* The services store whole seconds. A server can accept the lock and ignore it. */
     if (stored->object.retain_until_ms < put->options.retain_until_ms / 1000 * 1000) {
         return sr_err_set(
             err, SR_REJECTED,
@@ -71,6 +76,8 @@ int sr_upload_verify(const struct sr_upload *upload, const struct sr_target_put 
                    : sr_err_set(err, SR_EXISTS, "another writer has replaced the object");
     }
     int status = check_content(upload, put, &stored, err);
+    /* A bad object would otherwise keep its name occupied. A removal takes all versions, so a
+     * replacement stays, or the earlier object would be lost too. */
     if (status != SR_OK && is_ours && !put->options.replace) {
         (void)put->target->operations->remove(put->target, put->name, NULL);
     }

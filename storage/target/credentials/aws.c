@@ -1,6 +1,9 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
  * Builds the requests of each of AWS's credential providers, and reads their responses.
+ *
+ * The environment selects exactly one provider: a web identity, a container's agent, or the
+ * instance. If that fails, no other is tried, because the node would then act as another role.
  */
 #include "storage/target/credentials/aws.h"
 
@@ -104,6 +107,7 @@ static int from_instance(struct sr_exchange *exchange, struct sr_credentials *re
     base = base != NULL ? base : "http://169.254.169.254";
     exchange->provider = "instance metadata";
     exchange->is_local = true;
+    /* This is IMDSv2, in which a PUT first gets a token for the other requests. */
     (void)snprintf(exchange->header, sizeof(exchange->header),
                    "X-aws-ec2-metadata-token-ttl-seconds: 60");
     int status = sr_exchange_request(exchange, "PUT", base, "/latest/api/token", err);

@@ -54,6 +54,7 @@ static int check_mode(const char *path, const struct stat *info, const char *tex
 static int read_file(const char *path, char *text, size_t *ret_size, struct sr_err *err)
 {
     struct stat info;
+    /* Without O_NONBLOCK, a FIFO at this path would block the call before its type is checked. */
     int fd = open(path, O_RDONLY | O_CLOEXEC | O_NONBLOCK);
     if (fd < 0) {
         int status = errno == ENOENT             ? SR_NOT_FOUND

@@ -1,5 +1,9 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
+ * Runs the requests with which the providers of all clouds exchange one credential for another.
+ * Their errors go into logs, and a response can echo the secret that was sent. So an error has only
+ * the provider's name, the status, and the code from the response.
+ *
  * Tokens and responses are kept in secret memory, except for the copies that libcurl, libexpat, and
  * Jansson make during a request.
  */
@@ -59,6 +63,7 @@ static CURLcode perform(struct sr_exchange *exchange, long *ret_status)
     bool is_post = strcmp(exchange->method, "POST") == 0;
     struct curl_slist type = {.data = sr_unconst("Content-Type: application/json")};
     struct curl_slist *headers = exchange->is_json ? &type : NULL;
+    /* The list is on the stack, because curl_slist_append would copy the token to the heap. */
     struct curl_slist header = {.data = exchange->header, .next = headers};
     CURL *curl = curl_easy_init();
     bool is_set =
@@ -171,6 +176,7 @@ int sr_exchange_set_token(struct sr_exchange *exchange, const char *text, struct
     while (size > 0 && isspace((unsigned char)text[size - 1])) {
         size--;
     }
+    /* The token goes into a header, where a line break would start another one. */
     if (size >= sizeof(exchange->token) || strcspn(text, "\r\n") < size) {
         return sr_err_set(err, SR_INVALID, "%s: the token is too long or has several lines",
                           exchange->provider);

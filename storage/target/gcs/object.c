@@ -79,6 +79,7 @@ static uint64_t retained_until(const json_t *item)
         json_is_true(json_object_get(item, "eventBasedHold"))) {
         return UINT64_MAX;
     }
+    /* The bucket's retention policy prevents a removal too, whatever the object's own lock is. */
     uint64_t own_ms = sr_bucket_json_time(json_object_get(item, "retention"), "retainUntilTime");
     uint64_t bucket_ms = sr_bucket_json_time(item, "retentionExpirationTime");
     return own_ms > bucket_ms ? own_ms : bucket_ms;

@@ -62,6 +62,7 @@ static char *upload_address(const struct gcs_put *put, const char *type)
     SR_AUTO(sr_buf_close) struct sr_buf query = {0};
     sr_query_add(&query, "uploadType", type);
     if (!put->base.options.replace) {
+        /* The generation 0 matches only if the name has no live object. */
         sr_query_add(&query, "ifGenerationMatch", "0");
     }
     return sr_gcs_address(put->bucket, SR_GCS_UPLOAD_API, "", sr_query_text(&query));
@@ -156,6 +157,7 @@ static int advance(struct gcs_put *put, const char *range, struct sr_err *err)
                           "the server reports a range that does not match the upload");
     }
     put->idle_chunks = stored == put->stored_bytes ? put->idle_chunks + 1 : 0;
+    /* Such a response is a success, so the retries of a request do not limit these repetitions. */
     if (put->idle_chunks >= put->bucket->config.max_attempts) {
         return sr_err_set(err, SR_AGAIN, "the server stores no more of the upload");
     }
@@ -220,6 +222,8 @@ int sr_gcs_put_write(struct sr_target_put *base, const void *data, size_t size, 
     struct gcs_put *put = (struct gcs_put *)base;
     const uint8_t *at = data;
     while (size > 0) {
+        /* A full chunk is sent only when more data follows, so that the last one can carry the
+         * checksum. It is sent again if the server has stored none of it. */
         while (put->chunk.size == put->chunk_bytes) {
             SR_TRY(send_full_chunk(put, err));
         }

@@ -216,6 +216,7 @@ int sr_gcs_list_versions(struct sr_target *target, const char *prefix, sr_target
     struct history history = {0};
     SR_TRY(sr_listing_run(&versions, each, arg, err));
     SR_TRY(read_history(bucket, starts_with(prefix, SR_TARGET_KEYS_PREFIX), &history, err));
+    /* While soft delete is on, the listing shows all copies, and the records are not needed. */
     return history.retention_s != 0 ? sr_listing_run(&deleted, each, arg, err)
                                     : check_records(&history, err);
 }

@@ -2,6 +2,11 @@
  *
  * Runs HTTPS exchanges with libcurl 7.88 (Debian 12) or later. It knows no storage service:
  * the caller supplies all request headers, and interprets the response.
+ *
+ * One thread drives all exchanges of a client with sr_http_step, and every callback runs inside
+ * that call. Only sr_http_wake may come from another thread. Redirects are never followed, so
+ * credentials go only to the configured endpoint. Headers and buffered bodies have limits, because
+ * the server may be hostile.
  */
 #include "storage/target/http/http.h"
 
@@ -248,6 +253,7 @@ static size_t on_body(char *data, size_t one, size_t size, void *arg)
     size *= one;
     exchange->received_bytes += size;
     atomic_fetch_add_explicit(exchange->moved_bytes, size, memory_order_relaxed);
+    /* The body of an error is buffered instead, or it would pass for the object's content. */
     if (exchange->on_data != NULL && response->status >= 200 && response->status < 300) {
         exchange->data_status = exchange->on_data(exchange->data_arg, response, data, size);
         return exchange->data_status == SR_OK ? size : 0;
@@ -328,6 +334,8 @@ static bool set_method(CURL *curl, struct sr_http_exchange *exchange)
 
 static bool set_connection(CURL *curl, const struct sr_http_options *options)
 {
+    /* A ca_file replaces the system's CAs entirely, and an empty proxy makes libcurl ignore the
+     * environment's. */
     return SET(CURLOPT_PROTOCOLS_STR, options->plain ? "http,https" : "https") &&
            SET(CURLOPT_SSLVERSION, (long)CURL_SSLVERSION_TLSv1_2) &&
            (options->ca_file == NULL ||
@@ -419,6 +427,7 @@ static unsigned collect_finished(struct sr_http *http)
             CURLcode result = message->data.result; /* freed with the handle */
             curl_easy_getinfo(message->easy_handle, CURLINFO_PRIVATE, (char **)&exchange);
             detach(http, exchange);
+            /* libcurl reports a stall like a cancellation, which would not be retried. */
             if (exchange->stall_reason != NULL) {
                 result = CURLE_OPERATION_TIMEDOUT;
                 snprintf(exchange->reason, sizeof(exchange->reason), "%s", exchange->stall_reason);
@@ -435,6 +444,7 @@ void sr_http_step(struct sr_http *http, unsigned wait_ms)
 {
     int running = 0;
     curl_multi_perform(http->multi, &running);
+    /* The caller may be waiting for just the exchange that has finished. */
     if (collect_finished(http) == 0 && wait_ms > 0) {
         curl_multi_poll(http->multi, NULL, 0, (int)wait_ms, NULL);
         curl_multi_perform(http->multi, &running);

@@ -148,6 +148,7 @@ struct sr_retry_decision sr_retry_response(long http_status, const char *code)
 
 uint64_t sr_retry_wait_ms(unsigned attempt, unsigned retry_after_s, uint64_t random)
 {
+    /* The server's value is capped, or one response could suspend the backups for days. */
     if (retry_after_s != 0) {
         uint64_t wait_ms =
             (uint64_t)(retry_after_s < RETRY_AFTER_MAX ? retry_after_s : RETRY_AFTER_MAX) * 1000;
@@ -158,5 +159,6 @@ uint64_t sr_retry_wait_ms(unsigned attempt, unsigned retry_after_s, uint64_t ran
         wait_ms *= 2;
     }
     wait_ms = wait_ms < WAIT_MS_MAX ? wait_ms : WAIT_MS_MAX;
+    /* The random half keeps members that have failed together from retrying together. */
     return wait_ms / 2 + random % (wait_ms / 2 + 1);
 }

@@ -1,6 +1,9 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Detects stalled and too-slow transfers.
+ * Detects stalled and too-slow transfers. A fixed timeout cannot do that, because a large object on
+ * a slow link legitimately takes hours. So a transfer fails if it moves no byte for the stall
+ * timeout, or too few bytes in a longer window. Without the second rule, a server that sends one
+ * byte now and then could hold a backup forever.
  */
 #include "storage/target/http/stall_detector.h"
 
@@ -18,9 +21,11 @@ void sr_stall_detector_init(struct sr_stall_detector *detector, uint64_t now_ns,
 {
     uint64_t min_rate = MIN_BYTES_PER_SECOND;
     uint64_t window_ms = is_long_running ? ASSEMBLY_MS : WINDOW_STALLS * stall_ms;
+    /* Our own rate limit must not make a transfer count as too slow. */
     if (bytes_per_second > 0 && bytes_per_second / 2 < min_rate) {
         min_rate = bytes_per_second / 2;
     }
+    /* S3 can take minutes to assemble the parts of an upload. */
     if (is_long_running && stall_ms < ASSEMBLY_STALL_MS) {
         stall_ms = ASSEMBLY_STALL_MS;
     }
@@ -38,6 +43,7 @@ const char *sr_stall_detector_check(struct sr_stall_detector *detector, uint64_t
         detector->bytes = bytes;
         detector->last_progress_ns = now_ns;
     }
+    /* The start can be in the future, because it allows for the time to connect. */
     if (now_ns > detector->last_progress_ns &&
         now_ns - detector->last_progress_ns >= detector->stall_ns) {
         return "the transfer stalled";

@@ -49,6 +49,8 @@ static void on_start(void *arg, const XML_Char *name, const XML_Char **attribute
 static void on_end(void *arg, const XML_Char *name)
 {
     struct state *state = arg;
+    /* Expat can still call a handler after it was stopped, such as for the end of an empty
+     * element. */
     if (state->status != SR_OK) {
         return;
     }

@@ -2,6 +2,10 @@
  *
  * Lists objects, versions and unfinished uploads. They come in pages of up to 1,000 entries, and
  * each page is read completely before anything is done with its entries.
+ *
+ * All three listings share one parser and one loop. Callers conclude from a listing that an object
+ * is gone, and compatible servers differ in what they do with a request that they do not know. So a
+ * response of another kind is an error, and never an empty list.
  */
 #include <stdio.h>
 #include <stdlib.h>
@@ -129,6 +133,7 @@ static int read_page(struct sr_bucket *bucket, struct sr_buf *query, struct page
     page->is_no_such_upload = strcmp(request.error.code, "NoSuchUpload") == 0;
     SR_TRY(status);
     SR_TRY(sr_xml_read(sr_bucket_response_body(&request), on_element, page, err));
+    /* The next request would start at the beginning again. */
     if (page->truncated && page->next_key[0] == 0) {
         return sr_err_set(err, SR_FORMAT, "a truncated list has no continuation token");
     }
@@ -343,6 +348,7 @@ int sr_s3_remove_versions(struct sr_bucket *bucket, const char *name, size_t *re
     while (next_page(&listing, &status, err)) {
         for (size_t i = 0; i < listing.page.count && status == SR_OK; i++) {
             const char *listed = sr_bucket_name_of(bucket, listing.page.entries[i].key);
+            /* The listing also has the longer names that start with this one. */
             if (listed != NULL && strcmp(listed, name) == 0) {
                 status = remove_version(bucket, name, listing.page.entries[i].id, err);
                 (*ret_count)++;
@@ -375,6 +381,8 @@ static int clean_page(struct sr_bucket *bucket, const struct page *page, const c
     for (size_t i = 0; i < page->count; i++) {
         const struct entry *entry = &page->entries[i];
         const char *name = sr_bucket_name_of(bucket, entry->key);
+        /* An upload without a date may still be running, so only a cleanup of all uploads aborts
+         * it. */
         if (name != NULL && strncmp(name, prefix, strlen(prefix)) == 0 &&
             (before_ms == UINT64_MAX || (entry->when_ms != 0 && entry->when_ms < before_ms))) {
             SR_TRY(abort_upload(bucket, name, entry->id, err));

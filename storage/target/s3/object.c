@@ -1,6 +1,10 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
  * Gets, heads, locks, and removes S3 objects. Removing an object removes all its versions.
+ *
+ * In a versioned bucket, a DELETE without a version only adds a delete marker. It succeeds,
+ * although the data stays, and an erased key could still be read. So a removal first finds out
+ * whether the object has versions, and then deletes each by its ID.
  */
 #include <stdio.h>
 #include <string.h>
@@ -58,6 +62,7 @@ static int head(struct sr_bucket *bucket, const char *name, struct sr_target_obj
         sr_target_lock_from_text(sr_http_header(response, "x-amz-object-lock-mode"), "COMPLIANCE");
     ret->lock.until_ms =
         sr_http_time(sr_http_header(response, "x-amz-object-lock-retain-until-date"));
+    /* A legal hold of the bucket has no end, and prevents a removal like a lock. */
     ret->retain_until_ms =
         strcasecmp(sr_http_header(response, "x-amz-object-lock-legal-hold"), "ON") == 0
             ? UINT64_MAX
@@ -132,6 +137,7 @@ int sr_s3_remove(struct sr_target *target, const char *name, struct sr_err *err)
     size_t count = 0;
     int status = head(bucket, name, &object, version, err);
     if (status != SR_OK) {
+        /* A delete marker may hide versions that still have the data. */
         return status == SR_NOT_FOUND ? remove_hidden(bucket, name, err) : status;
     }
     if (version[0] == 0) {
@@ -170,6 +176,8 @@ bool sr_s3_is_unversioned(struct sr_bucket *bucket)
                                         .address = sr_bucket_address(bucket, NULL, "versioning=")};
     struct versioning found = {0};
     struct sr_err err = {0};
+    /* In case of doubt, the bucket counts as versioned, or its old versions would be overlooked.
+     * The status 501 means that the server has no versioning at all. */
     bool is = sr_bucket_request_run(bucket, &request, &err) == SR_OK
                   ? sr_xml_read(sr_bucket_response_body(&request), on_versioning, &found, &err) ==
                             SR_OK &&

@@ -3,11 +3,16 @@
  * Puts an object to S3. One that fits into a single part is sent in one request, at the end. A
  * larger one is a multipart upload: each part is sent as soon as it is full, and S3 creates the
  * object when the upload is completed.
+ *
+ * A put succeeds only after a HEAD has shown the object with the expected size and lock. A
+ * multipart upload that fails is aborted, because its parts would stay in the bucket, where no
+ * listing of objects shows them.
  */
 #include <stdio.h>
 #include <string.h>
 
 #include "base/alloc.h"
+#include "base/check.h"
 #include "base/log.h"
 #include "base/rfc3339.h"
 #include "storage/target/bucket/parts.h"
@@ -43,6 +48,7 @@ static bool is_etag(const char *etag)
 /* Records the ETag of the uploaded @part. */
 static int record_etag(struct sr_parts *parts, struct sr_part *part, struct sr_err *err)
 {
+    sr_check(part->number >= 1 && part->number <= ((struct sr_s3_put *)parts)->sent_count);
     struct sr_s3_put *put = (struct sr_s3_put *)parts;
     struct sr_s3_sent *sent = &put->sent[part->number - 1];
     const char *etag = sr_bucket_response_header(&part->request, "etag");
@@ -131,6 +137,8 @@ static int run_create_request(struct sr_s3_put *put, struct sr_bucket_request *r
                       request->decision.hint == NULL && bucket->config.acl == NULL &&
                       !sr_s3_of(bucket)->acl_rejected;
     if (status != SR_OK && may_be_acl) {
+        /* The flag makes add_acl omit the header in this attempt. It stays set only if that
+         * succeeds, and otherwise the first error is reported. */
         sr_s3_of(bucket)->acl_rejected = true;
         sr_s3_of(bucket)->acl_rejected = sr_bucket_request_run(bucket, request, NULL) == SR_OK;
         status = sr_s3_of(bucket)->acl_rejected ? SR_OK : status;
@@ -254,6 +262,7 @@ static void discard(struct sr_s3_put *put, int status)
 {
     bool best_effort = atomic_load(&put->parts.bucket->base.canceled) || status == SR_NETWORK ||
                        status == SR_TIMEOUT || status == SR_CLOSED;
+    /* The running parts are stopped before their upload is aborted. */
     sr_parts_close(&put->parts);
     sr_free(put->sent);
     if (put->upload[0] != 0) {

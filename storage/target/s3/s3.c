@@ -123,6 +123,7 @@ static int s3_probe(struct sr_target *target, struct sr_err *err)
         return sr_err_set(err, SR_NOT_FOUND, "bucket not found");
     }
     SR_TRY(status);
+    /* The configured region is only the operator's statement, so residency needs the server's. */
     if (bucket->config.allowed_regions_count > 0) {
         SR_TRY(check_location(bucket, region, err));
     }

@@ -57,6 +57,15 @@ def run(*options, code=0, env=None):
     return done
 
 
+def is_late_part(name, is_unfinished):
+    """A busy server can store a part of the aborted upload at any later time, even after the command's cleanup."""
+    return is_unfinished and "/check-" in f"/{name}" and name.endswith("/aborted")
+
+
+def copies_of(bucket):
+    return [copy for copy in bucket.copies() if not is_late_part(copy.key, copy.kind == "unfinished")]
+
+
 class Check:
     """Runs the command. tests, texts, and left describe the location of the backups."""
 
@@ -66,7 +75,10 @@ class Check:
         self.tests = {row["name"]: row["result"] for row in location["tests"]}
         self.texts = {row["name"]: row["text"] for row in location["tests"]}
         self.guarantees = {row["name"]: row["result"] for row in self.report["guarantees"]}
-        self.left, self.folder = location["left"], location["folder"]
+        self.left = [
+            copy for copy in location["left"] if not is_late_part(copy["object"], "unfinished" in copy["copy"])
+        ]
+        self.folder = location["folder"]
 
 
 def seconds_left(copy, server):
@@ -143,7 +155,7 @@ def test_a_bucket_is_left_as_it_was(service, versioning):
     aws = {"AWS_REGION": "mars", "AWS_ENDPOINT_URL": "http://127.0.0.1:1", "AWS_PROFILE": "other"}
     check = Check(*options_of(bucket), env=aws)
     assert check.guarantees == PLAIN and check.tests["versions"] == ("ok" if versioning else "not observed")
-    assert check.left == [] and bucket.copies() == others
+    assert check.left == [] and copies_of(bucket) == others
 
 
 def test_soft_delete_delays_erasure(service):
@@ -151,7 +163,7 @@ def test_soft_delete_delays_erasure(service):
     check = Check(*options_of(bucket), code=UNMET)
     assert check.guarantees == {**PLAIN, "pruning": "limited", "erasure": "limited"}
     assert "for 7 days" in check.texts["deletion"]
-    assert sorted(bucket.key(copy["object"]) for copy in check.left) == sorted(copy.key for copy in bucket.copies())
+    assert sorted(bucket.key(copy["object"]) for copy in check.left) == sorted(copy.key for copy in copies_of(bucket))
     assert all(6 < seconds_left(copy, service) / 86400 < 8.1 for copy in check.left)
 
 
@@ -190,7 +202,7 @@ def test_a_lock_is_short_by_the_clock_of_the_server(service):
     service.advance(days=-400)
     check = Check(*options_of(bucket), "--object-lock-mode=governance", "--no-wait")
     assert check.tests["lock enforced"] == "ok" and check.guarantees["immutability"] == "limited"
-    [left], [copy] = check.left, bucket.copies()
+    [left], [copy] = check.left, copies_of(bucket)
     assert len(copy.content) == 1 and copy.retain_until - service.now() <= 15 and seconds_left(left, service) <= 15
 
 
@@ -231,7 +243,7 @@ def test_an_interrupted_check_cleans_up(service):
     ) as process:
         started.put(process)
         _, errors = process.communicate(timeout=LONG_TIMEOUT_S)
-    assert process.returncode == INCOMPLETE and "interrupted" in errors and bucket.copies() == []
+    assert process.returncode == INCOMPLETE and "interrupted" in errors and copies_of(bucket) == []
 
 
 def test_an_outage_proves_nothing(service, s3, tmp_path):
@@ -260,7 +272,7 @@ def test_the_policy_and_the_output_in_the_guide(service, identity, tmp_path):
     (tmp_path / "policy.yaml").write_text(yaml.safe_dump(policy))
     output = run("--policy", tmp_path / "policy.yaml", "--target", target["name"], "--no-wait").stdout
     assert blocks_of(page, "console")[0].split("...")[1] in output
-    assert f"{keys.url} (subject keys)" in output and len(keys.copies()) == 1  # the locked test object
+    assert f"{keys.url} (subject keys)" in output and len(copies_of(keys)) == 1  # the locked test object
     assert "soft delete keeps deleted backups for a time\n" in output  # with no advice to turn it off
 
     target["subject_keys_url"] = service.make_bucket().url

@@ -28,6 +28,7 @@ enum load_op {
     LOAD_FIND,
     LOAD_SWEEP,
     LOAD_LIST,
+    LOAD_WITHIN,
     LOAD_RANGE,
     LOAD_COUNT,
     LOAD_PAGES,

@@ -113,14 +113,32 @@ static void put_update(struct load_client *client)
     put_success(&client->request, client->key);
 }
 
+/* Sets @name to the first key of a random subject. Returns the size of the subject's prefix. */
+static size_t choose_subject(struct load_client *client, uint8_t name[sizeof(SUBJECT_KEY)])
+{
+    client->key = key_number(load_random() % load_options.keys);
+    client->key -= client->key % load_options.per_subject;
+    name_key(name, client->key);
+    return strlen("person//") + LOAD_UUID_BYTES;
+}
+
+static void put_lookup_within(struct load_client *client)
+{
+    uint8_t name[sizeof(SUBJECT_KEY)] = {0};
+    size_t size = choose_subject(client, name);
+    put_field(&client->request, 1 << 3 | 2, strlen("id"));
+    sr_buf_append_text(&client->request, "id");
+    memcpy(put_bytes(&client->request, 5, size), name, size); /* prefix */
+    put_number(&client->request, 6, 1);                       /* descending */
+    put_number(&client->request, 7, load_options.per_call);   /* limit */
+    put_number(&client->request, 15, 1);                      /* all */
+}
+
 /* Requests the prefix of a random subject. */
 static void put_list(struct load_client *client)
 {
     uint8_t name[sizeof(SUBJECT_KEY)] = {0};
-    size_t size = strlen("person//") + LOAD_UUID_BYTES;
-    client->key = key_number(load_random() % load_options.keys);
-    client->key -= client->key % load_options.per_subject;
-    name_key(name, client->key);
+    size_t size = choose_subject(client, name);
     memcpy(put_bytes(&client->request, 1, size), name, size);
     name[size - 1]++;
     memcpy(put_bytes(&client->request, 2, size), name, size);
@@ -177,6 +195,9 @@ static const char *put_request(struct load_client *client, struct sr_buf *out)
         put_field(out, 1 << 3 | 2, strlen("id"));
         sr_buf_append(out, "id", strlen("id"));
         load_uuid(put_bytes(out, 2, LOAD_UUID_BYTES), client->key);
+        return "/strongroom.v1.Index/Find";
+    case LOAD_WITHIN:
+        put_lookup_within(client);
         return "/strongroom.v1.Index/Find";
     case LOAD_UPDATE:
         put_update(client);
@@ -303,7 +324,10 @@ static void check_record(struct sr_reader record, uint64_t first, uint64_t last)
 static void take_range(struct load_client *client, struct sr_reader message)
 {
     for (struct field field; (field = next_field(&message)).number != 0;) {
-        if (field.number == 2) {
+        if (field.number == 2 && client->op == LOAD_WITHIN) { /* in the order of the index */
+            check_record(field.content, client->key, client->key + load_options.per_subject - 1);
+            client->items++;
+        } else if (field.number == 2) {
             uint64_t number = client->key + client->items++;
             check_record(field.content, number, number);
             client->mod_revision = find_field(field.content, 3).value;
@@ -375,12 +399,12 @@ void load_check_complete(const struct load_client *client)
     if (op == LOAD_WATCH) {
         expect(client->items == load_options.events, "too few events");
     } else if (op >= LOAD_GET && op <= LOAD_STREAM) {
-        uint64_t count = op < LOAD_LIST    ? 1
-                         : op == LOAD_LIST ? load_options.per_subject
-                                           : key_number(load_options.keys) - client->key;
+        uint64_t count = op < LOAD_LIST      ? 1
+                         : op <= LOAD_WITHIN ? load_options.per_subject
+                                             : key_number(load_options.keys) - client->key;
         uint64_t limit = load_options.per_call;
         uint64_t keys = limit > 0 && limit < count ? limit : count;
         expect(client->items == (op == LOAD_COUNT ? 0 : keys), "the number of keys");
-        expect(op == LOAD_FIND || client->count == count, "the count");
+        expect(op == LOAD_FIND || op == LOAD_WITHIN || client->count == count, "the count");
     }
 }

@@ -28,6 +28,8 @@ static const struct {
     [LOAD_MIX] = {"mix", "90 % get and 10 % put"},
     [LOAD_SWEEP] = {"sweep", "get each key equally often, in a scattered order"},
     [LOAD_LIST] = {"list", "get all keys of a random subject"},
+    [LOAD_WITHIN] = {"within",
+                     "look up the last --per-call records of a random subject in the index \"id\""},
     [LOAD_RANGE] = {"range", "get the range of all keys, with the limit --per-call"},
     [LOAD_COUNT] = {"count", "count all keys"},
     [LOAD_PAGES] = {"pages", "get all keys once, in pages of --per-call, at one revision"},

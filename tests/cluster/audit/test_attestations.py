@@ -134,6 +134,24 @@ def test_a_missed_deadline_stays_in_the_report_of_its_period(one_node):
     Report(one_node, "--since", now()).expect_no("erasure", "after their deadline")
 
 
+@pytest.mark.parametrize("held", [("person/1/",), ("person/", "--prefix")], ids=["subject", "prefix"])
+def test_a_release_does_not_change_the_report_of_an_earlier_period(one_node, held):
+    configure(one_node.nodes)
+    start_with_subjects(one_node)
+    one_node.put("person/1/notes", "text")
+    one_node.apply_policy({"erasure.deadline": "1s"})
+    one_node.strongroom("hold", "place", *held, "--case", "inquest", "--reason", "order")
+    one_node.strongroom("erase", "person/1/", "--reason", "request 19", "--yes", check=False)
+    wait_report(one_node, "erasure", "Open after their deadline")
+    until = now()
+    one_node.strongroom("hold", "release", held[0], "--case", "inquest", "--reason", "closed")
+    report = Report(one_node, "--until", until)
+    report.expect_no("erasure", "still open after their deadline")
+    report.expect_event("erasure", "earlier: person/1/.")
+    for period in (), ("--until", now()):
+        Report(one_node, *period).expect("erasure", "not met", "still open after their deadline: person/1/.")
+
+
 def test_a_hold_does_not_excuse_a_deadline_that_was_missed_before_it(one_node):
     configure(one_node.nodes)
     start_with_subjects(one_node)

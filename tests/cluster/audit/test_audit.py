@@ -17,6 +17,7 @@ from harness.audit.cluster import INCOMPLETE, configure, now, search, status, ve
 from harness.audit.report import Report, wait_report
 from harness.cluster import WAIT_TIMEOUT_S, Cluster, wait_for
 from harness.command import Command, cli_json
+from harness.faults.space import get, rejects_puts
 from harness.search import in_directory
 
 
@@ -245,7 +246,22 @@ def test_a_flood_of_denials_is_counted_and_hides_no_other_entry(audited):
     assert report["Denials that were only counted"] == search(audited, "--operation", "audit.left_out")
 
 
-def test_a_full_disk_rejects_audited_reads_but_allows_freeing_space(audited):
+def test_a_full_database_serves_and_records_audited_reads(cluster):
+    cluster.apply_policy({"audit.enabled": True, "audit.read_prefixes": ["person/"]})
+    cluster.etcdctl("put", "person/1", '{"nhs": "1"}')
+    cluster.strongroom("index", "create", "nhs", "--keys", "person/*", "--field", "$.nhs")
+    cluster.apply_policy({"storage.quota_bytes": 1})
+    wait_for(lambda: cluster.etcdctl("alarm", "list").stdout.count("NOSPACE") == 3, "the alarms")
+    for node in cluster.nodes:
+        assert rejects_puts(node)
+        assert get(node, "person/1") == b'{"nhs": "1"}'
+        with node.channel() as channel:
+            assert not m.WatchResponse.FromString(next(call(channel, "Watch/Watch", watching(b"person/1")))).canceled
+    assert len(search(cluster, "--key", "person/1", "--operation", "range")) == 3
+    assert cluster.strongroom("find", "nhs", "1", "--keys-only").stdout == "person/1\n"
+
+
+def test_a_disk_below_its_reserve_rejects_audited_reads_but_allows_freeing_space(audited):
     node = audited.nodes[0]
     assert node.stop() == 0
     audited.storage = {"disk_reserve_bytes": 1 << 40}

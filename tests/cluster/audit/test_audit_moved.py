@@ -286,6 +286,21 @@ def test_lost_segments_are_reported_and_skipped(intact, which, corrupt):
     Report(cluster, "--since", now()).expect("log", "not met", f"{len(lost)} moved entries are missing")
 
 
+@pytest.mark.parametrize("offset", [0, 9000, -1])
+def test_the_report_finds_an_edited_segment_before_the_members_do(intact, offset):
+    path = intact.segments[1]
+    content = bytearray(path.read_bytes())
+    content[offset] ^= 1
+    path.write_bytes(content)
+    assert intact.nodes[0].stop() == 0  # it may have cached the segment
+    intact.cluster.start()
+    for period in (), ("--since", now()):
+        report = Report(intact.cluster, "--full-scan", *period)
+        report.expect("log", "not met", f"audit entries {last_of(intact.segments[0]) + 1} to {last_of(path)}")
+        assert report.conclusion("log") == "No." and not report.results("log", "is intact")
+        report.expect_no("log", "No moved entry was missing")
+
+
 def test_only_matching_segments_are_fetched(intact):
     cluster, other = intact.cluster, intact.segments[1]
     words = ("search", "--prefix", "person/1/", "--writes", *intact.source)
@@ -313,7 +328,10 @@ def test_what_cannot_be_checked_is_unknown(intact):
     intact.target.rename(intact.path / "unmounted")
     assert intact.nodes[0].stop() == 0
     cluster.start()
-    Report(cluster).expect("logins", "not verifiable", "NOT included")
+    report = Report(cluster)
+    report.expect("logins", "not verifiable", "NOT included")
+    assert report.results("log", "The hash chain was not verified up to entry") == ["note"]
+    report.expect_no("log", "No target has an intact copy")
     Report(cluster, "--since", now(), "--record", FIRST).expect(
         "record", "not verifiable", "Watchers that were created"
     )

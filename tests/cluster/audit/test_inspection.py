@@ -8,6 +8,7 @@ import os
 import pathlib
 import re
 import shlex
+import shutil
 import subprocess
 
 import pytest
@@ -211,6 +212,20 @@ def test_any_change_breaks_the_signature(site, tmp_path, form):
         path.write_text(forged)
         done = verify(path)
         assert (done.returncode, done.stdout) == (1, "") and "signature" in done.stderr
+
+
+def test_a_report_of_a_revoked_author_is_rejected(site, tmp_path):
+    path, pki = tmp_path / "report", shutil.copytree("r/operator", tmp_path / "pki")
+    path.write_text(site.do("inspector", "audit report", check=False).stdout)
+    assert run("cert", "crl", "--dir", pki).returncode == 0
+    assert verify(path, "--crl", pki / "ca.crl").returncode == 0
+    assert verify(path, "--crl", pki / "ca.crl", env={**os.environ, **days_later(3000, tmp_path)}).returncode == 0
+    assert run("cert", "crl", "--dir", pki / "monitoring").returncode == 0
+    for useless in pki / "monitoring/ca.crl", pki / "ca.crt", pki / "absent":
+        assert verify(path, "--crl", useless).returncode == 1
+    assert run("cert", "revoke", "--dir", pki, pki / "inspector.crt").returncode == 0
+    done = verify(path, "--crl", pki / "ca.crl")
+    assert (done.returncode, done.stdout) == (1, "") and "certificate revoked" in done.stderr
 
 
 def test_the_signature_binds_the_author_and_the_audit_log(site, tmp_path):

@@ -179,6 +179,8 @@ def test_the_entries_of_a_held_or_retained_person_do_not_expire(tmp_path, reason
         assert node.stop() == 0
         cluster.start()
         wait_for(lambda: node.log().count("kept beyond its retention") > 1, "the node to find it again")
+        report = wait_report(cluster, "retention", "The audit log is kept beyond its retention")
+        assert "are kept beyond that" in report.conclusion("retention")
         assert "person/2/notes" in nurse_reads(cluster)
 
         if reason == "hold":

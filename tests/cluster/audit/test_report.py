@@ -12,6 +12,7 @@ import html.parser
 import json
 import os
 import pathlib
+import re
 import socket
 import ssl
 import subprocess
@@ -231,6 +232,7 @@ def test_every_path_to_the_records_is_listed(deployment, report):
     [ca] = {row["issuer"] for row in report["Certificates"]}
     assert paths == {
         ("holder of the CA key", ca),
+        ("administrator with a node's certificate and key", ca),
         *(("root on the member", node.name) for node in deployment.nodes),
         *(("holder of the recovery key", row["fingerprint"]) for row in report["Keys"] if row["key"] == "recovery"),
         *(
@@ -464,6 +466,21 @@ def test_grants_are_not_proved_for_a_period_in_which_protection_was_removed(one_
     one_node.apply_policy({"audit.read_prefixes": ["person/", "notes/"]})
     Report(one_node).expect("grants", "not verifiable", "notes/ -> none")
     assert "not protected at the time are not counted" in Report(one_node, "--since", since).conclusion("grants")
+
+
+def test_separate_gaps_are_not_stated_as_one_span(one_node):
+    start_with_retention(one_node, "8y", "person/*/")
+    one_node.put("person/1/a", "x")
+    since = audited.now()
+    for between in None, "", ", 1 more time after that,":
+        one_node.apply_policy({"audit.enabled": False, "audit.read_prefixes": []})
+        one_node.apply_policy({"audit.enabled": True, "audit.read_prefixes": [audited.READS]})
+        if between is not None:
+            span = r"( from \S+)? until \S+Z"
+            expected = f"Auditing was disabled{span}{between} and{span}: nothing"
+            assert re.search(expected, str(Report(one_node, "--since", since).sections["log"]["findings"]))
+    done = one_node.strongroom("export", "--subject", "person/1/", check=False)
+    assert re.search(f"Auditing was disabled{span}, . more times? after that, and{span}:", done.stdout)
 
 
 def test_time_without_authentication_or_auditing_is_not_met(one_node):

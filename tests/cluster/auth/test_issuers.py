@@ -146,9 +146,10 @@ def test_a_session_is_not_resumed_after_an_expiry(node, expiring):
     configure(node, {})
     cluster.start()
     context = context_of(cluster, leaf)
+    assert connect(context, node.client_port, connect(context, node.client_port).session).session_reused
     faults.set_clock(node, 10 * 86400 - 200)
     resumed = connect(context, node.client_port, connect(context, node.client_port).session)
-    assert resumed.session_reused
+    assert not resumed.session_reused  # the certificate is due, so the client must show its current one
     faults.set_clock(node, 10 * 86400 + 1)  # the session ticket is still valid
     assert not connect(context, node.client_port, resumed.session)
 

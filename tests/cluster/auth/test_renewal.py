@@ -85,6 +85,19 @@ def test_the_runbook_renews_all_certificates_under_load(installed):
     assert installed.shell("sh records/renew.sh n3").returncode == 0
 
 
+def test_the_script_installs_no_key_whose_request_is_unsigned(installed):
+    installed.install()
+    (installed.records / "n1/tls/node.key").unlink()
+    installed.strongroom("cert", "renew", "--dir", "records", "--csr", "n1", "n2", "n3")
+    (installed.records / "n2/tls/node.crt").write_text("")  # as a redirection does if the CA rejects the request
+    n1, n2, _ = installed.nodes
+    untouched = contents(n1.etc) | contents(n2.etc)
+    done = installed.shell("sh records/renew.sh")
+    assert (done.returncode, done.stdout) == (1, "n3: installed\n")
+    assert "n1/tls/node.crt: not a certificate for the key n1/tls/node.key" in done.stderr
+    assert contents(n1.etc) | contents(n2.etc) == untouched
+
+
 def test_a_removed_node_is_not_renewed(installed):
     installed.install()
     installed.strongroom("cluster", "init", "--name=records", "--out=other", *(f"--node=n{n},z{n},h{n}" for n in "123"))
@@ -204,7 +217,7 @@ def test_what_is_not_renewed(installed, tmp_path):
             "-out",
             other.path("app.crt"),
             "-addext",
-            "subjectAltName=URI:spiffe://a/b",
+            "subjectAltName=email:app@example.org",
             "-addext",
             "basicConstraints=CA:FALSE",
         ],

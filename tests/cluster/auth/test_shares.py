@@ -138,6 +138,18 @@ def test_the_only_application_is_not_limited(one_node):
     assert care.is_served() and "exceeds its share" not in care.node.log()
 
 
+def test_a_writer_near_the_quota_leaves_readers_their_share_of_the_audit_log(one_node):
+    care, jobs = start(one_node, {"storage.quota_bytes": 16 * MIB, "audit.budget_bytes": 64 * MIB})
+    jobs.exhaust("database_bytes", lambda i: jobs.put(f"1/{i}", MIB // 8), 1000)
+
+    def entries_pass_the_quota():
+        for _ in range(20):
+            assert care.call("KV/Range", messages.RangeRequest(key=b"care/" + os.urandom(15000))) is None
+        return metric(care.node, "db_in_use_bytes") > 17 * MIB
+
+    wait_for(entries_pass_the_quota, "the audit log to grow")
+
+
 def test_compaction_returns_a_share_of_the_database(one_node):
     care, jobs = start(one_node, {"storage.quota_bytes": 16 * MIB})
     jobs.exhaust("database_bytes", lambda _: jobs.put(size=MIB // 8), 200)

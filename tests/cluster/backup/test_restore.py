@@ -588,7 +588,7 @@ def test_a_restore_logs_each_phase_with_the_remaining_time(tmp_path):
         deployment.wait_backed_up()
         restored = restore_new_cluster(deployment)
     assert restored.returncode == 0, restored.stderr
-    phases = re.findall(r"^strongroom backup restore: (.*): \d+%, about \w+ left in total$", restored.stderr, re.M)
+    phases = re.findall(r"^strongroom takeover restore: (.*): \d+%, about \w+ left in total$", restored.stderr, re.M)
     assert list(dict.fromkeys(phases)) == [  # a slow phase has several lines
         "downloading archives",
         "storing records",

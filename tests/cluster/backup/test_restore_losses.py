@@ -1,6 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 """Tests that a restore from corrupt backups or subject keys does its best, and changes nothing until the operator has
-accepted each loss (docs/operations/takeovers.md)."""
+accepted each loss (docs/reference/takeovers.md)."""
 
 import os
 import shutil

@@ -127,6 +127,7 @@ def test_each_full_backup_is_tested_and_the_result_is_reported(make_cluster):
     for i in range(20):
         cluster.put(f"planted-name-{i}", "planted-value" * 200)
     backups.wait_full_backups(1)
+    backups.wait_tested()  # the status shows the test that has finished last, and two members can test at once
     cluster.strongroom("backup", "create")
     first = backups.wait_tested()
     assert first["test_passed"] and first["test_failure"] == ""

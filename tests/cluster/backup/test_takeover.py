@@ -1,6 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 """Tests that a restore, a recovery, and a promotion stop every lower generation, and that nothing else does
-(docs/operations/takeovers.md)."""
+(docs/reference/takeovers.md)."""
 
 import contextlib
 import re

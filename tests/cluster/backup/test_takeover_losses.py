@@ -1,6 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 """Tests that a restore lists everything that it would lose or stop, and needs consent to exactly that
-(docs/operations/takeovers.md)."""
+(docs/reference/takeovers.md)."""
 
 import itertools
 import os

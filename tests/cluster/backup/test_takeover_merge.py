@@ -1,6 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 """Tests that a restore and a recovery have the latest users, holds, and erasures of every source that they can trust,
-and nothing of any other (docs/operations/takeovers.md)."""
+and nothing of any other (docs/reference/takeovers.md)."""
 
 import contextlib
 import json

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Tests the table "Threats" of docs/operations/takeovers.md. Other files cover these parts of it:
+"""Tests the table "Threats" of docs/reference/takeovers.md. Other files cover these parts of it:
 
 two targets       test_takeover_merge.py::test_a_restore_from_the_older_of_two_targets_has_the_changes_at_the_other
                   test_takeover_merge.py::test_a_recovery_reads_the_target_that_a_later_policy_names
@@ -20,6 +20,7 @@ forged changes    test_access_merge.py::test_a_restore_that_distrusts_a_cluster_
                   test_access_merge.py::test_a_distrusted_cluster_does_not_decide_who_is_hidden
 stolen key        test_takeover.py::test_a_key_that_the_policy_does_not_list_stops_nothing
                   test_takeover_losses.py::test_one_key_cannot_replace_a_running_cluster
+                  ../takeover/test_retired_keys.py
 failover          tests/unit/node/backup/takeover/test_fence.c::only_a_successor_with_the_clusters_own_key_stops_it
                   ../failover/test_decision.py::test_only_an_operators_signature_stops_the_cluster
 replaced CA       test_takeover.py::test_an_old_quorum_that_is_powered_on_accepts_no_write, whose spare machine has another CA

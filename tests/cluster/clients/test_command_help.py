@@ -4,6 +4,7 @@
 import functools
 import os
 import re
+import runpy
 import subprocess
 
 import pytest
@@ -53,7 +54,7 @@ def prefix(tmp_path_factory):
 
 def test_a_man_page_has_all_of_the_help(prefix):
     def letters(text):
-        return re.sub(r"^[A-Z][A-Z ]+$|^[A-Z][a-z]+( status)?:$|usage:|[\s`]", "", text, flags=re.M)
+        return re.sub(r"^[A-Z][A-Z ]+$|^[A-Z][a-z]+( status| commands)?:$|usage:|[\s`]", "", text, flags=re.M)
 
     env = {"PATH": os.environ["PATH"], "LC_ALL": "C.UTF-8", "MANWIDTH": "80"}
     for words in commands():
@@ -94,6 +95,58 @@ def test_each_option_is_completed():
 def test_subjects_commands_and_numbers_are_not_confused(line, error):
     result = subprocess.run([STRONGROOM, *line.split()], capture_output=True, text=True, check=False)
     assert result.returncode == 2 and error in result.stderr, result.stderr
+
+
+def test_the_help_starts_with_the_common_commands():
+    heading, entries = re.search(r"^(\w.*):\n((?:  .*\n)+)", help_of(), re.M).groups()
+    names = [name.split() for name in re.findall(r"^  (\S.*?)  ", entries, re.M)]
+    assert heading == "Common commands" and len(names) == 12
+    assert [name for name in names if name not in commands()] == []
+
+
+ALIASES = runpy.run_path(str(ROOT / "tests/contract/interfaces.py"))["aliases"]()
+
+
+def test_the_documents_list_all_aliases():
+    [table] = re.findall(
+        r"^#+ Former names of commands$(.*?)^#", (ROOT / "docs/compatibility.md").read_text(), re.M | re.S
+    )
+    assert len(ALIASES) >= 12 and dict(re.findall(r"^\| `(.+?)` \| `(.+?)` \|$", table, re.M)) == ALIASES
+
+
+@pytest.mark.parametrize("former, current", ALIASES.items())
+def test_an_alias_is_hidden_and_behaves_like_its_command(former, current, tmp_path):
+    def run(*words):
+        env = {"STRONGROOM_PROFILES": tmp_path / "profiles"}
+        result = subprocess.run(
+            [STRONGROOM, *words], capture_output=True, text=True, env=env, cwd=tmp_path, check=False
+        )
+        return result.returncode, result.stdout, result.stderr
+
+    former, current = former.split(), current.split()
+    assert current in commands() and former not in commands() and former[-1] not in candidates(*former[:-1], "")
+    for rest in [[], *([child] for child in children(*current))]:
+        old, new = former + rest, current + rest
+        assert candidates(*old, "--") == candidates(*new, "--")
+        for words in ["--help"], ["--json"], ["--unknown"], ["1"], ["1", "--reason", "none"], ["--config", "none"]:
+            assert run(*old, *words) == run(*new, *words)
+        # An option may precede the last word, and its value must not be taken for a command.
+        for option in re.findall(r"^  (--[a-z-]+) [A-Z]", help_of(*new), re.M) if len(old) > 1 else ():
+            assert run(*old[:-1], option, "1", old[-1], "--help") == (0, help_of(*new), "")
+
+
+def test_the_messages_name_only_current_commands():
+    """Hints, warnings, and findings show an operator what to run, so a former or misspelled name would mislead."""
+    known, named = {tuple(words) for words in commands()} | {("manual",)}, set()
+    for path in (path for folder in ("cli", "node", "proto", "storage") for path in (ROOT / folder).rglob("*.[ch]")):
+        text = re.sub(r'(?<=\s)/\*.*?\*/|"[\s\\]*"', "", path.read_text(), flags=re.S)  # joins the parts of strings
+        named |= {tuple(name.split()) for name in re.findall(r"`strongroom((?: [a-z][a-z-]*)+)", text)}
+
+    def is_current(words):
+        """Words after a command are its arguments, which a group does not have."""
+        return words in known or any(words[:size] in known and not children(*words[:size]) for size in (1, 2, 3))
+
+    assert len(named) > 50 and [words for words in named if not is_current(words)] == []
 
 
 def test_each_option_that_the_code_reads_is_defined():

@@ -179,6 +179,24 @@ def test_a_write_with_a_malformed_response_is_not_reported_as_failed(proxy, garb
         assert client.put("k", expect=None).code in ("OUTCOME_UNKNOWN", "RESPONSE_LOST")
 
 
+def test_a_login_that_is_rejected_without_a_message_is_not_repeated(proxy):
+    """Each repeat would count as a wrong password, and so lock the user out."""
+    logins = []
+
+    def reject(_, context):
+        logins.append(context)
+        context.abort(grpc.StatusCode.UNAUTHENTICATED, "\0")  # gRPC would omit an empty message
+
+    forward = proxy.service
+    proxy.service = lambda details: (
+        grpc.unary_unary_rpc_method_handler(reject) if details.method.endswith("/Authenticate") else forward(details)
+    )
+    with Client(**proxy.config, user="u", password="p", timeout_ms=10000) as client:
+        for _ in range(2):
+            assert "gRPC status 16" in client.get("k", expect="UNAUTHENTICATED").message
+    assert len(logins) == 1
+
+
 def test_corrupt_responses_cause_no_crash_or_hang(proxy):
     chooser = random.Random(1)
 

@@ -265,7 +265,7 @@ def test_a_diverged_cancellation_does_not_leave_an_erasure_without_a_certificate
 
 def test_the_certificates_of_both_clusters_stay(site):
     second, _ = diverge(site, lambda first: run(first, ERASE + " --reference first"))
-    wait_for(lambda: "access merge" in second.strongroom("takeover", "status", check=False).stdout, "the survey")
+    wait_for(lambda: "takeover merge" in second.strongroom("takeover", "status", check=False).stdout, "the survey")
     discard = "backup", "discard", site.first.stored_cluster_id()
     digest = re.search(r"--accept ([0-9a-f]+)", second.strongroom(*discard, check=False).stderr)
     second.strongroom(*discard, "--accept", digest[1])

@@ -14,6 +14,7 @@ import pytest
 
 from harness import messages
 from harness.admin import metric
+from harness.audit.report import Report, days_later
 from harness.backup.access import back_up_changes, hidden, run
 from harness.backup.recover import backdate, recover
 from harness.backup.site import Site
@@ -191,6 +192,29 @@ def test_a_hold_suspends_a_request_until_a_person_decides_it(office):
     assert office.readable() == [1, 2, 3, 4, 5]
     office.run("officer", "pending confirm person/1/ --reason checked --yes")
     assert office.record(1)["state"] == "complete"
+
+
+@pytest.mark.parametrize("days", [0, 402])
+def test_the_report_names_who_requested_an_erasure_during_a_hold(tmp_path, days):
+    office = Office(tmp_path)
+    give_clocks(office)
+    with office:
+        office.set_up(RETAINED)
+        for number in 1, 2:
+            office.toggle_hold(number, "place")
+            rejected = office.request(number).stderr
+            assert "under a legal hold" in rejected
+        for number in 1, 2:
+            office.toggle_hold(number, "release")
+        restart_later(office, days)
+        since = time.strftime("%FT%TZ", time.gmtime(time.time() + days * DAY_S - 60))
+        assert office.request(2, client="officer").returncode == EXIT_PENDING  # a repetition
+        for number in 1, 2:
+            office.run("officer", f"pending confirm person/{number}/ --reason checked --yes")
+        report = Report(office, "--since", since, client="root", env=days_later(days, tmp_path))
+        assert "2 early removals in the period, by root and officer," in report.conclusion("retention")
+        assert report.results("retention", "that lacks a second person") == ["proved"]
+        assert "the request is recorded, and suspended" in rejected
 
 
 def test_a_hold_on_a_prefix_suspends_a_hidden_subject(office):

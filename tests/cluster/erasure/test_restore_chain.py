@@ -12,7 +12,7 @@ Subjects are independent, so one chain has a person for every sequence of action
     F        A, after phase 1    E
 
 C lacks the keys of the people who were first written in phase 1, so D must report them as lost. E and F get them back, as in
-"Restoring a later point after an earlier one" in docs/operations/takeovers.md.
+"Restoring a later point after an earlier one" in docs/reference/takeovers.md.
 """
 
 import itertools

@@ -144,6 +144,14 @@ def test_the_nodes_check_each_step_and_a_lost_source_is_replaced(cluster):
         with pytest.raises(grpc.RpcError, match=reason):
             step(s2, method, statuses=statuses, **cancellation)
 
+    # While it waits, the source may only be slow. So the command advises --new-source only when it gives up.
+    waited = cluster.strongroom(
+        "takeover", "promote", "--wait-timeout", "6", nodes=[s2, s3], client="failover", check=False
+    )
+    warnings, _, error = waited.stderr.partition("strongroom takeover promote: timed out")
+    assert "waiting: the promotion is decided, but its source does not respond" in warnings
+    assert "--new-source" not in warnings and "--new-source" in error
+
     assert int(promote(cluster, "--new-source")["from_cluster"], 16) == decision.cluster_id
     assert records(s2) == {b"a": b"1"}
     for node in (s1, n1):

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Tests `strongroom cluster promote`, the fencing of the old cluster, and the export of its lost writes.
+"""Tests `strongroom takeover promote`, the fencing of the old cluster, and the export of its lost writes.
 tests/simulation interrupts a promotion at every step."""
 
 import os

@@ -36,6 +36,27 @@ def deployment(tmp_path):
         made.cluster.close()
 
 
+def test_the_restore_of_a_promoted_cluster_names_it_as_the_source(deployment):
+    cluster, (primary, standby) = deployment.cluster, deployment.nodes
+    index = step(primary, "Status").applied_index
+    wait_for(lambda: step(standby, "Status").applied_index >= index, "the standby to catch up")
+    primary.kill()
+    promoted_id = promote(cluster)["cluster"]
+    cluster.nodes = [standby]
+    wait_inherited(cluster, primary.stored_cluster_id())
+    put(standby, b"later", b"")
+    deployment.wait_backed_up()
+    wait_announced(deployment.target, promoted_id)
+    standby.kill()
+    shutil.rmtree(primary.data_dir)
+    cluster.nodes = [primary]
+    restored = deployment.restore("--rehearsal")
+    assert f"source       cluster {promoted_id}" in restored.stdout, restored.stderr
+    deployment.start()
+    found = cluster.strongroom("audit", "search", "--operation", "restore", check=False)
+    assert f"from_cluster={promoted_id}" in found.stdout
+
+
 def start_isolated(primary, standby):
     """Starts the stopped standby where it and the primary cannot reach each other."""
     standby.peer_port = free_port()

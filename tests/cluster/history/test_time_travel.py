@@ -90,6 +90,6 @@ def test_history_and_reads_by_time_survive_a_restore(deployment):
     assert (value_at(cluster, times[-1]), value_at(cluster, after)) == ("run", "swim")
     cluster.etcdctl("compact", str(last))
     failure = cluster.strongroom("get", KEY, "--at", times[1], check=False).stderr
-    assert f"the oldest available time is {before[0]['time']}" in failure and "backup restore" in failure
+    assert f"the oldest available time is {before[0]['time']}" in failure and "takeover restore" in failure
     assert [one["size"] for one in changes(cluster, KEY)] == [4, 3]
     assert cluster.strongroom("history", "absent", check=False).returncode == 3

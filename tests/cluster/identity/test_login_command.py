@@ -232,7 +232,7 @@ def test_the_commands_of_the_guide(cluster, ann, scripted):
     login, whoami, revoke = (
         shlex.split(line)[1:] for block in blocks("identity-providers") for line in block.splitlines()
     )
-    identity = revoke[2]
+    identity = revoke[revoke.index("revoke") + 1]
     scripted.responses = [{"access_token": cluster.issuer.token(identity.removeprefix("oidc:corp:"))}]
     login[login.index("--issuer") + 1] = "urn:corp"
     ann(*login, "--discovery-url", scripted.url + "/elsewhere", "--issuer-cacert", scripted.pki.path("ca.crt"))

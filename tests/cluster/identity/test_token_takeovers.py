@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Tests that takeovers and `access merge` do not bring back what was taken from the accounts of an issuer."""
+"""Tests that takeovers and `takeover merge` do not bring back what was taken from the accounts of an issuer."""
 
 import contextlib
 import json

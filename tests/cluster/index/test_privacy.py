@@ -1,11 +1,17 @@
 # SPDX-License-Identifier: Apache-2.0
 """Tests what indexes reveal to callers without permission, and after an erasure."""
 
+import contextlib
+import ctypes
 import json
 import os
+import re
+import struct
 
 import pytest
+from cryptography.exceptions import InvalidTag
 from cryptography.hazmat.primitives.ciphers import Cipher, algorithms, modes
+from cryptography.hazmat.primitives.ciphers.aead import AESGCM
 
 from harness import messages as m, search, snapshot
 from harness.audit import cluster as audited
@@ -27,6 +33,8 @@ NUMBERS = {
     b"person/b/Patient": b"9434765919000",
 }
 KEY = b"person/a/Patient"
+ENTRIES_DOMAIN = 13
+BLOCK_BYTES_MAX = 1400
 
 
 @pytest.fixture
@@ -88,8 +96,35 @@ def test_a_lookup_leaves_no_value_behind(node):
     assert "page_token" in rejection(node, m.FindRequest(index="nhs", all=True, page_token=token))
 
 
+def compressed_rows(file):
+    """Yields the key and the value of each row of several index entries in an LMDB file, even in its free pages."""
+    for form in re.finditer(rb"\xff{7}\xfe", file):
+        end = form.end()
+        for key_size in range(24, 288, 16):
+            # An LMDB node begins with the size of its value, its flags, and the size of its key.
+            size, flags, stored_key_size = struct.unpack_from("<IHH", file, end - key_size - 8)
+            if (flags, stored_key_size) == (0, key_size) and size > 28:
+                yield file[end - key_size : end], file[end : end + size]
+
+
+def blocks_on_disk(node):
+    """Yields the plaintext of those rows that the node's keys decrypt."""
+    decompress = ctypes.CDLL("liblz4.so.1").LZ4_decompress_safe
+    ciphers = [AESGCM(key) for name, key in search.node_keys(node).items() if name.startswith("records ")]
+    for key, value in compressed_rows((node.data_dir / "state" / "data.mdb").read_bytes()):
+        for cipher in ciphers:
+            with contextlib.suppress(InvalidTag):
+                compressed = cipher.decrypt(struct.pack(">I", ENTRIES_DOMAIN) + value[4:12], value[12:], key)
+                block = ctypes.create_string_buffer(BLOCK_BYTES_MAX)
+                size = decompress(compressed, block, len(compressed), BLOCK_BYTES_MAX)
+                assert size > 0
+                yield block.raw[:size]
+
+
 def is_on_disk(node, number):
-    """Searches for the first block of the name of the number's unique entry."""
+    """Searches the blocks of entries for the number, and the keys of rows for the start of its unique entry's name."""
+    if any(encoded(number) in block for block in blocks_on_disk(node)):
+        return True
     block = (b"\1\2\2" + encoded(number))[:15] + b"\x10"
     needles = {
         key: Cipher(

@@ -89,8 +89,8 @@ CASES = {
     "CertificateExpiring:due": (
         1,
         "certificate_expiration_timestamp_seconds",
-        "21000",
-        "22000",
+        "3400",
+        "3600",
         {"certificate_lifetime_seconds": "86400"},
     ),
     "CertificateExpiring:imminent": (
@@ -103,8 +103,8 @@ CASES = {
     "CertificateExpiring:crl": (
         1,
         'certificate_expiration_timestamp_seconds,certificate="crl"',
-        "21000",
-        "22000",
+        "8600",
+        "8800",
         {'certificate_lifetime_seconds,certificate="crl"': "86400"},
     ),
     "RestartUnsafe:certificate": (11, "certificate_check_failed", "1", "1 0", {}),

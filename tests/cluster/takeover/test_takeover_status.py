@@ -52,13 +52,13 @@ def test_its_commands_resolve_everything(site):
     assert accept_losses(site.restore_on(new, "--at", str(point), "--distrust", old), "is distrusted").returncode == 0
     new.start()
 
-    merge = [site.key if word == "FILE" else word for word in next_command(new, "unread_remainder", "access merge")]
+    merge = [site.key if word == "FILE" else word for word in next_command(new, "unread_remainder", "takeover merge")]
     assert re.search("an unread remainder|not been checked", finish(new).stderr)
     listed = new.strongroom(*merge, check=False)
     if listed.returncode != 0:
         new.strongroom(*merge, "--accept", re.search(r"--accept (\w+)", listed.stderr)[1])
     new.strongroom(*next_command(new, "unread_remainder", "pending confirm"), client="root")
-    new.strongroom(*next_command(new, "remainder", f"backup discard {old}"))
+    new.strongroom(*next_command(new, "remainder", f"takeover discard {old}"))
     new.strongroom(*next_command(new, "remainder", "pending confirm"), client="root")
 
     assert next_command(new, "former_key_holder", old)

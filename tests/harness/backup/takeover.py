@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Reads and accepts the losses that a takeover lists (docs/operations/takeovers.md)."""
+"""Reads and accepts the losses that a takeover lists (docs/reference/takeovers.md)."""
 
 import json
 import re

@@ -1,6 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Builds Go programs. Those of this repository's modules go into the build directory: the latest etcd, its client, and
-the storage tests of Kubernetes. Published programs go into the cache."""
+"""Builds Go programs. Those of this repository's modules go into the build directory: the latest etcd, its client,
+the storage tests of Kubernetes, and the engine of Argo CD. Published programs go into the cache."""
 
 import fcntl
 import functools
@@ -24,6 +24,7 @@ PROGRAMS = {
     "go-tests": ("../../client/go", ["test", "-c", *QUICKLY], "."),
     "etcd": (".", ["build"], "go.etcd.io/etcd/server/v3"),
     "kubernetes": ("kubernetes", ["test", "-c", "-vet=off", *QUICKLY], "k8s.io/apiserver/pkg/storage/etcd3"),
+    "argo": ("argo", ["build", *QUICKLY], "."),
 }
 LARGE = {"etcd", "kubernetes"}  # each takes minutes to build
 

@@ -1,15 +1,18 @@
 # SPDX-License-Identifier: Apache-2.0
-"""A small file system on a loop device that can be filled, emptied, and frozen."""
+"""A small file system on a loop device that can be filled, emptied, frozen, and cut off from power."""
 
 import contextlib
 import os
 import pathlib
 import subprocess
+import sys
 import time
 
 MIB = 1 << 20
 EXT4 = ["mkfs.ext4", "-q", "-F", "-m", "0", "-N", "256", "-J", "size=4"]
 BTRFS = ["mkfs.btrfs", "-q", "-f", "-m", "single"]  # needs 128 MiB
+# EXT4_IOC_SHUTDOWN with EXT4_GOING_FLAGS_NOLOGFLUSH, which loses everything that was not synced.
+SHUT_DOWN = "import fcntl, os, struct, sys; fcntl.ioctl(os.open(sys.argv[1], 0), 0x8004587D, struct.pack('I', 2))"
 
 
 def run_as_root(*words):
@@ -100,12 +103,30 @@ class Disk:
         """Does nothing if the disk is not frozen."""
         run_as_root("fsfreeze", "--unfreeze", str(self.mountpoint))
 
+    def cut_power(self):
+        """Loses all writes to ext4 that were not synced, and fails all further calls until power_on."""
+        self._run(sys.executable, "-c", SHUT_DOWN, str(self.mountpoint))
+
+    def power_on(self):
+        """Mounts what has survived cut_power. The processes that used the disk must have ended.
+
+        It mounts a copy of the image. A mount namespace that another test has created can keep the old file system
+        alive, and mounting the same image would then return that one, in which every call fails."""
+        self._unmount()
+        copy = self.image.with_suffix(".copy")
+        subprocess.run(["cp", "--sparse=always", self.image, copy], check=True)
+        copy.replace(self.image)
+        self._run("mount", "-o", "loop", str(self.image), str(self.mountpoint))
+
     def close(self):
         self.thaw()
+        self._unmount()
+        self.image.unlink()
+
+    def _unmount(self):
         deadline = time.monotonic() + 30
         while run_as_root("umount", str(self.mountpoint)).returncode != 0:
             if not os.path.ismount(self.mountpoint):
                 break
             assert time.monotonic() < deadline, f"{self.mountpoint} stays busy"
             time.sleep(0.1)
-        self.image.unlink()

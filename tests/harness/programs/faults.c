@@ -7,7 +7,8 @@
  *
  * CALL is write (all variants), sync (all variants), read, or rename. SUBSTRING is matched against
  * the file's path. A failed call has no effect. With ERRNO 0 the call blocks until the line is
- * removed, as on a hung network mount.
+ * removed, as on a hung network mount. It first creates the directory $STRONGROOM_FAULTS.blocked,
+ * for which a test can wait.
  */
 #include <dlfcn.h>
 #include <errno.h>
@@ -15,6 +16,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/stat.h>
 #include <sys/uio.h>
 #include <unistd.h>
 
@@ -42,9 +44,20 @@ static int look_up(const char *call, const char *path)
     return found;
 }
 
+static void announce_blocked(void)
+{
+    char path[4096];
+
+    snprintf(path, sizeof(path), "%s.blocked", getenv("STRONGROOM_FAULTS"));
+    (void)mkdir(path, 0700);
+}
+
 static int fault_of(const char *call, const char *path)
 {
     int error = look_up(call, path);
+    if (error == HANGS) {
+        announce_blocked();
+    }
     while (error == HANGS) {
         usleep(20000);
         error = look_up(call, path);

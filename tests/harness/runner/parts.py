@@ -97,8 +97,8 @@ def quick(plan, preset="release", seeds=30):
 
 
 def lint(plan):
-    """layers, cited tests, retired words, formats, generated files, Python, shell scripts, and workflows"""
-    for name in "layers", "cited-tests", "words", "scripts":
+    """layers, cited tests, retired words, formats, generated files, Python, shell scripts, playbooks, and workflows"""
+    for name in "layers", "cited-tests", "words", "scripts", "playbooks":
         plan.program("lint", name, f"tests/lint/{name}", is_gate=True)
     for generator in "proto/public/generate", "client/go/make-api", "client/python/make-sync":
         plan.program("lint", generator, generator, "--check", is_gate=True)
@@ -291,7 +291,7 @@ def containers(plan):
     if os.geteuid() != 0:
         plan.skip("containers", "the tests of containers need root")
         return
-    plan.pytest("containers", "", files_in("containers"), needs=nodes(plan), **ALONE_ON_DISK)
+    plan.pytest("containers", "", files_in("containers"), needs=[*nodes(plan), previous_release(plan)], **ALONE_ON_DISK)
 
 
 def systems(plan):

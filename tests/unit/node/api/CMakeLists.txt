@@ -9,7 +9,7 @@ foreach(part kv/write kv/read kv/range_stream kv/long_requests maintenance/maint
     strongroom_test(service_${name} ${source} sr_api_harness sr_api sr_api_harness)
 endforeach()
 strongroom_test(service_auth auth/test_auth.c sr_api_harness sr_api sr_api_harness)
-target_link_options(test_service_auth PRIVATE LINKER:--wrap=api_audit_has_space)
+target_link_options(test_service_auth PRIVATE LINKER:--wrap=api_audit_has_space,--wrap=api_read_threads_want,--wrap=api_lend_access)
 target_sources(test_service_watch PRIVATE watch/view_race.c)
 target_link_options(test_service_watch PRIVATE -Wl,--wrap=sr_view_open)
 target_link_options(test_service_shares PRIVATE -Wl,--wrap=sr_writer_detach,--wrap=watch_index_match)

@@ -30,7 +30,7 @@ static struct world {
     bool backup;
     enum sr_api_error reject; /* the error for every change; NONE: apply it */
     uint64_t moved_to;
-    bool lacks_space;
+    enum sr_disk_state space;
 } world;
 
 static bool leads(void *arg)
@@ -121,10 +121,10 @@ static void move_leader(void *arg, uint64_t member)
     world.moved_to = member;
 }
 
-static bool lacks_space(void *arg)
+static enum sr_disk_state space(void *arg)
 {
     (void)arg;
-    return world.lacks_space;
+    return world.space;
 }
 
 static const char *const preferred[] = {"c"};
@@ -152,7 +152,7 @@ static void new_controller(unsigned feature_level)
                 .report = report,
                 .reports = reports,
                 .move_leader = move_leader,
-                .is_disk_full = lacks_space},
+                .space = space},
     };
     sr_controller_free(world.controller);
     world.controller = sr_controller_new(&options);
@@ -529,6 +529,19 @@ static void leadership_goes_to_the_preferred_zone(void **state)
     assert_int_equal(counts().transfers, 1);
 }
 
+static void leadership_stays_while_a_member_needs_it_for_a_snapshot(void **state)
+{
+    (void)state;
+    world.leads = true;
+    world.progress[0].caught_up = false;
+    world.progress[0].needs_this_leader = true;
+    rounds(60);
+    assert_int_equal(world.moved_to, 0);
+    world.progress[0].needs_this_leader = false;
+    rounds(12);
+    assert_int_equal(world.moved_to, 6);
+}
+
 static void a_quarantined_member_is_not_preferred(void **state)
 {
     world.leads = true;
@@ -543,6 +556,7 @@ static void a_quarantined_member_is_not_preferred(void **state)
 
 static void a_quarantined_member_does_not_lead(void **state)
 {
+    world.progress[1].needs_this_leader = true;
     world.leads = true;
     rounds(1);
     applied(*state, raise_alarm(FIXTURE_MEMBER, CORRUPT));
@@ -583,21 +597,39 @@ static void all_learn_that_the_disk_is_full(void **state)
     world.leads = true;
     rounds(2);
     world.leads = false; /* each does it for itself */
-    world.lacks_space = true;
+    world.space = SR_SPACE_NONE;
     rounds(1);
-    world.lacks_space = false; /* a transient shortage */
+    world.space = SR_SPACE_FOR_PUTS; /* a transient shortage */
     rounds(5);
     assert_int_equal(world.changes, 1);
-    world.lacks_space = true;
+    world.space = SR_SPACE_NONE;
     rounds(2);
     assert_int_equal(alarms_now(), 1);
     rounds(20);
     assert_int_equal(world.changes, 2);
-    world.lacks_space = false;
+    world.space = SR_SPACE_FOR_PUTS;
     rounds(2);
     assert_int_equal(alarms_now(), 0);
     rounds(20);
     assert_int_equal(world.changes, 3);
+}
+
+static void all_learn_whether_audited_reads_have_space(void **state)
+{
+    (void)state;
+    const enum sr_disk_state steps[] = {SR_SPACE_FOR_READS, SR_SPACE_NONE, SR_SPACE_FOR_READS};
+    world.leads = true;
+    rounds(2);
+    for (size_t i = 0; i < sizeof(steps) / sizeof(steps[0]); i++) {
+        world.space = steps[i];
+        rounds(5);
+        SR_SHARED const Strongroom__Membership *membership =
+            sr_store_membership(world.fixture->store);
+        assert_int_equal(alarms_now(), 1);
+        assert_int_equal(membership->alarms[0]->has_space_for_reads,
+                         steps[i] == SR_SPACE_FOR_READS);
+        assert_int_equal(world.changes, 2 + i);
+    }
 }
 
 static void a_lost_alarm_is_raised_again(void **state)
@@ -606,7 +638,7 @@ static void a_lost_alarm_is_raised_again(void **state)
     world.leads = true;
     rounds(2);
     world.reject = SR_API_TIMED_OUT;
-    world.lacks_space = true;
+    world.space = SR_SPACE_NONE;
     rounds(12);
     assert_in_range(world.changes, 3, 4); /* not each second */
     world.reject = SR_API_NONE;
@@ -619,6 +651,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         TEST(the_leader_initializes_the_membership),
         TEST(all_learn_that_the_disk_is_full),
+        TEST(all_learn_whether_audited_reads_have_space),
         TEST(a_lost_alarm_is_raised_again),
         TEST(the_feature_level_waits_for_every_member),
         TEST(the_lowest_level_in_the_membership_applies),
@@ -638,6 +671,7 @@ int main(void)
         TEST(without_a_majority_no_member_is_quarantined),
         TEST(followers_report_but_do_not_compare),
         TEST(leadership_goes_to_the_preferred_zone),
+        TEST(leadership_stays_while_a_member_needs_it_for_a_snapshot),
         TEST(a_quarantined_member_is_not_preferred),
         TEST(a_quarantined_member_does_not_lead),
     };

@@ -471,14 +471,14 @@ static bool is_aborted(const struct transfer *transfer)
     return sr_counter_read(&sim.nodes[transfer->leader].metrics.log_holds_aborted) > 0;
 }
 
-static uint64_t reported_total(const struct transfer *transfer)
+static struct sr_member_progress reported(const struct transfer *transfer)
 {
     struct sr_member_progress members[SR_MEMBERS_MAX];
     uint64_t at_ms = 0;
     sim_run(&sim, 1200, NULL);
     assert_int_equal(sr_core_progress(transfer->core, members, &at_ms), 3);
     assert_int_equal(members[transfer->away].id, transfer->away + 1);
-    return members[transfer->away].snapshot_total;
+    return members[transfer->away];
 }
 
 /* The transfer takes ten hours, and the installation a day. The log far exceeds its base limit. */
@@ -493,17 +493,19 @@ static void test_a_large_snapshot_is_not_abandoned(void **state)
     }
     assert_true(sr_log_samples_bytes_after(&transfer.core->samples, transfer.hold->index) > 4000);
     report_sent(&transfer, 0); /* it has failed, and then resumes */
-    assert_int_equal(reported_total(&transfer), 0);
+    assert_int_equal(reported(&transfer).snapshot_total, 0);
+    assert_true(reported(&transfer).needs_this_leader);
     sr_core_snapshot_progress(transfer.core, transfer.away + 1, UINT64_C(500) << 30,
                               UINT64_C(500) << 30);
     age_hold(&transfer, 12 * SR_SNAPSHOT_PIN_MS_MAX);
-    assert_int_equal(reported_total(&transfer), UINT64_C(500) << 30);
+    assert_int_equal(reported(&transfer).snapshot_total, UINT64_C(500) << 30);
 
     sim.nodes[transfer.away].snapshot_at_ns = sim.now_ns;
     assert_true(sim_run(&sim, 20000, converged));
     assert_false(is_aborted(&transfer));
     assert_int_equal(sim.nodes[transfer.away].snapshots_installed, 1);
-    assert_int_equal(reported_total(&transfer), 0);
+    assert_int_equal(reported(&transfer).snapshot_total, 0);
+    assert_false(reported(&transfer).needs_this_leader);
     finish();
 }
 
@@ -531,6 +533,10 @@ static void test_a_large_snapshot_does_not_hold_the_log_forever(void **state)
             sim_run(&sim, 200, NULL);
         }
         assert_true(is_aborted(&transfer));
+        if (cause == FAILS_REPEATEDLY) { /* its next hold does not keep the leader in place */
+            assert_false(reported(&transfer).needs_this_leader);
+            assert_int_not_equal(transfer.hold->index, 0);
+        }
         sim.nodes[transfer.away].snapshot_from = 0; /* the next transfer succeeds */
         finish();
     }

@@ -422,6 +422,17 @@ static void no_node_starts_on_a_partly_emptied_mount_point(void **state)
     assert_int_equal(sr_destination_check(&dest, NULL), SR_OK);
 }
 
+static void data_can_be_moved_aside_several_times_in_a_second(void **state)
+{
+    struct sr_destination dest = create_mount(*state);
+    char aside[PATH_MAX];
+    for (int i = 0; i < 3; i++) {
+        write_in(*state, "clock", "x");
+        assert_int_equal(sr_destination_move_aside(&dest, aside, NULL), SR_OK);
+        assert_true(sr_file_exists(aside, "clock"));
+    }
+}
+
 /* A rebuild can be interrupted right after the move, and is then repeated. */
 static void check_that_the_seal_stays(struct fixture *fixture, bool is_mount)
 {
@@ -471,6 +482,7 @@ int main(void)
         TEST(the_master_key_must_be_valid_and_private),
         TEST(no_node_starts_on_a_partly_filled_mount_point),
         TEST(no_node_starts_on_a_partly_emptied_mount_point),
+        TEST(data_can_be_moved_aside_several_times_in_a_second),
         TEST(the_seal_and_the_audit_spool_stay_in_a_directory),
         TEST(the_seal_and_the_audit_spool_stay_in_a_mount_point),
     };

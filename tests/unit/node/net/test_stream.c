@@ -80,12 +80,12 @@ static void identities_are_known(void **state)
     struct sr_stream *server = fixture.accepted[0].stream;
     assert_string_equal(side.peer_name, "node-1");
     assert_string_equal(fixture.accepted[0].peer_name, "node-2");
-    assert_true(sr_stream_peer_has_dns_name(server, "node-2"));
-    assert_true(sr_stream_peer_has_dns_name(server, "localhost"));
-    assert_false(sr_stream_peer_has_dns_name(server, "node-1"));
-    assert_false(sr_stream_peer_has_dns_name(server, "node-"));
-    assert_false(sr_stream_peer_has_dns_name(server, ""));
-    assert_false(sr_stream_peer_has_dns_name(server, ".localhost"));
+    assert_true(sr_stream_peer_is_member(server, "node-2"));
+    assert_false(sr_stream_peer_is_member(server, "localhost")); /* although it has that name */
+    assert_false(sr_stream_peer_is_member(server, "node-1"));
+    assert_false(sr_stream_peer_is_member(server, "node-"));
+    assert_false(sr_stream_peer_is_member(server, ""));
+    assert_false(sr_stream_peer_is_member(server, ".localhost"));
     assert_memory_equal(sr_stream_peer_address(server), "127.0.0.1:", 10);
     close_pair(&fixture, &side);
     assert_int_equal(side.reason.status, SR_OK);
@@ -341,7 +341,7 @@ static void several_streams_share_a_loop(void **state)
     struct sr_tls *tls = fixture_client_tls("client", "ca", "strongroom-test");
     uint8_t *data = make_pattern(300000);
     for (size_t i = 0; i < SIDES_MAX; i++) {
-        side_connect(&fixture, &sides[i], tls, "localhost");
+        side_connect(&fixture, &sides[i], tls, "node-1");
         sr_stream_write(sides[i].stream, data, 300000); /* buffered until it is open */
     }
     sr_tls_free(tls);

@@ -39,7 +39,7 @@ static void echo(void *arg, struct sr_bulk *bulk, Strongroom__Hello__Purpose pur
     struct sr_err err = {0};
     struct sr_frame frame;
     atomic_store(&server->member, member);
-    atomic_store(&server->has_name, sr_bulk_has_dns_name(bulk, "node-2"));
+    atomic_store(&server->has_name, sr_bulk_peer_is_member(bulk, "node-2"));
     assert_true(member == 0 || purpose == STRONGROOM__HELLO__PURPOSE__SNAPSHOT);
     atomic_fetch_add(&server->served, 1);
     while (sr_bulk_receive(bulk, &frame, &err) == SR_OK &&

@@ -8,4 +8,5 @@ strongroom_test(rpc_limits test_limits.c test_rpc_kit LABELS bulky)
 strongroom_test(rpc_streams test_streams.c test_rpc_kit)
 strongroom_test(rpc_http1 test_http1.c test_rpc_kit)
 strongroom_test(rpc_drain test_drain.c test_rpc_kit)
-strongroom_test(rpc_time "test_time.c;fake_stream.c" sr_rpc PkgConfig::libnghttp2 LABELS single-threaded)
+strongroom_test(rpc_time "test_time.c;fake_stream.c" sr_rpc PkgConfig::libnghttp2 PkgConfig::zlib
+    LABELS single-threaded)

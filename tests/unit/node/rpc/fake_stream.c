@@ -60,6 +60,12 @@ size_t sr_stream_pending(const struct sr_stream *self)
     return self->out.size;
 }
 
+void sr_stream_set_proxy_rule(struct sr_stream *self, enum sr_proxy_rule rule)
+{
+    (void)self;
+    (void)rule;
+}
+
 void sr_stream_pause(struct sr_stream *self)
 {
     self->paused = true;
@@ -117,6 +123,17 @@ bool sr_stream_has_alpn(const struct sr_stream *self, const char *protocol)
 {
     (void)protocol;
     return !self->is_undecided;
+}
+
+enum sr_renewal sr_stream_peer_renewal(const struct sr_stream *stream)
+{
+    (void)stream;
+    return SR_RENEWAL_NOT_DUE;
+}
+
+void sr_stream_note_client(const struct sr_stream *stream)
+{
+    (void)stream;
 }
 
 enum sr_tls_status sr_stream_tls_status(struct sr_stream *stream)

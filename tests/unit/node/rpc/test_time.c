@@ -3,6 +3,7 @@
  * Tests the timeouts and budgets of a connection with a fake stream and simulated time.
  */
 #include <string.h>
+#include <zlib.h>
 
 #include "tests/unit/cmocka.h"
 
@@ -498,6 +499,82 @@ static void open_calls_are_bounded_by_memory(void **state)
     assert_int_equal(sr_gauge_read(&rpc.metrics.call_bytes), 0);
 }
 
+/* ---- Clients that ignore flow control ----
+ *
+ * Some versions of nghttp2 deliver the frame that exceeds the window before they reset the stream,
+ * and others close the connection. These tests accept both. */
+
+static void hold_call(void *arg, struct sr_call *call)
+{
+    (void)arg;
+    (void)call;
+}
+
+static bool defer_message(void *arg, struct sr_call *call)
+{
+    (void)arg;
+    (void)call;
+    return false;
+}
+
+static void a_paused_stream_may_exceed_its_window(void **state)
+{
+    (void)state;
+    loop->handler.is_stream = is_stream_path;
+    loop->handler.on_call = loop->handler.on_cancel = hold_call;
+    loop->handler.on_message = defer_message;
+    opens_streams = true;
+    begin_request(true);
+    begin_message(0, 0);
+    assert_int_equal(loop->connections->first_call->state, RPC_CALL_DISPATCHED);
+    /* The largest message gets extra window, and then stays in the body. */
+    begin_message(SR_STREAM_MESSAGE_BYTES_MAX, 4 * RPC_STREAM_WINDOW_BYTES);
+    assert_int_equal(loop->open_calls, 0);
+    assert_int_equal(sr_gauge_read(&rpc.metrics.arriving_bytes), 0);
+}
+
+/* Sends @size bytes at @data on the stream @id, in frames of the @type with the @flags. */
+static void send_frames(uint8_t id, uint8_t type, uint8_t flags, const uint8_t *data, size_t size)
+{
+    static uint8_t frame[9 + 16384];
+    for (size_t at = 0; at < size; at += 16384) {
+        size_t now = size - at < 16384 ? size - at : 16384;
+        memcpy(frame, (uint8_t[9]){0, (uint8_t)(now >> 8), (uint8_t)now, type, flags, [8] = id}, 9);
+        memcpy(frame + 9, data + at, now);
+        receive(frame, 9 + now);
+    }
+}
+
+static void a_compressed_message_may_complete_before_its_window_opens(void **state)
+{
+    static const uint8_t headers[] = "\x83\x87\x84\x0f\x10\x10"
+                                     "application/grpc\x00\x0d"
+                                     "grpc-encoding\x07"
+                                     "deflate";
+    static const uint8_t plain[RPC_STREAM_WINDOW_BYTES + 1000];
+    static uint8_t message[sizeof(plain) + 1000] = {1};
+    uLongf size = sizeof(message) - GRPC_PREFIX_BYTES;
+    (void)state;
+    assert_int_equal(compress2(message + GRPC_PREFIX_BYTES, &size, plain, sizeof(plain), 0), Z_OK);
+    sr_put_u32(message + 1, (uint32_t)size);
+    loop->handler.on_call = loop->handler.on_cancel = hold_call;
+
+    /* Under pressure, the large message of stream 1 makes that of stream 3 wait. */
+    sr_gauge_add(&rpc.metrics.arriving_bytes, (int64_t)SR_BODY_BYTES_MAX);
+    begin_request(true);
+    begin_message(100000, 0);
+    send_frames(3, NGHTTP2_HEADERS, NGHTTP2_FLAG_END_HEADERS, headers, sizeof(headers) - 1);
+    send_frames(3, NGHTTP2_DATA, 0, message, RPC_STREAM_WINDOW_BYTES);
+    assert_int_equal(loop->connections->unadmitted_count, 1);
+
+    sr_gauge_add(&rpc.metrics.arriving_bytes, -(int64_t)SR_BODY_BYTES_MAX);
+    send_frames(3, NGHTTP2_DATA, 0, message + RPC_STREAM_WINDOW_BYTES,
+                GRPC_PREFIX_BYTES + size - RPC_STREAM_WINDOW_BYTES);
+    assert_int_equal(loop->connections->unadmitted_count, 0);
+    rpc_connection_close(loop->connections, true);
+    assert_int_equal(loop->connections->large_bytes, 0);
+}
+
 int main(void)
 {
 #define TEST(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
@@ -521,6 +598,8 @@ int main(void)
         TEST(unauthenticated_requests_leave_half_of_the_served_bytes),
         TEST(open_calls_are_bounded_by_memory),
         TEST(unread_responses_are_aborted),
+        TEST(a_paused_stream_may_exceed_its_window),
+        TEST(a_compressed_message_may_complete_before_its_window_opens),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

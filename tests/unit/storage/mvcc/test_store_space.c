@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Tests short writes, caused by either a full disk or a failing one.
+ * Tests the limits of a disk that fills, and short writes, caused by either a full disk or a
+ * failing one.
  */
 #include <dlfcn.h>
 #include <sys/statvfs.h>
@@ -10,6 +11,7 @@
 
 static bool cuts_writes;
 static bool is_full;
+static uint64_t free_bytes; /* of a full disk */
 static unsigned cut;
 
 /* These override libc's functions for the entire program, including LMDB. */
@@ -20,7 +22,8 @@ int statvfs(const char *path, struct statvfs *ret)
     int rc = real(path, ret);
 
     if (is_full) {
-        ret->f_bavail = 0;
+        ret->f_frsize = 1;
+        ret->f_bavail = free_bytes;
     }
     return rc;
 }
@@ -76,6 +79,7 @@ static void a_short_write_on_a_full_disk_is_retried(void **state)
         assert_int_equal(try_flush(&fixture, &err), SR_NO_SPACE);
         assert_int_equal(sr_store_failure(fixture.store, NULL), SR_OK);
         assert_false(sr_store_has_space(fixture.store));
+        assert_false(sr_store_has_space_for_reads(fixture.store));
         assert_string_equal(fixture_get(&fixture, "b", INT64_MAX), "2");
     }
     is_full = false;
@@ -100,11 +104,42 @@ static void a_short_write_with_free_space_fails_the_store(void **state)
     fixture_close(&fixture);
 }
 
+static void expect_space(struct fixture *fixture, uint64_t bytes, bool for_puts, bool for_reads)
+{
+    free_bytes = bytes;
+    sr_store_refresh(fixture->store);
+    assert_int_equal(sr_store_has_space(fixture->store), for_puts);
+    assert_int_equal(sr_store_has_space_for_reads(fixture->store), for_reads);
+}
+
+static void puts_leave_space_for_audited_reads(void **state)
+{
+    (void)state;
+    const uint64_t reserve = 1 << 20;
+    struct fixture fixture;
+
+    fixture_init(&fixture);
+    fixture.options.disk_reserve_bytes = reserve;
+    fixture_open(&fixture);
+    fixture_put(&fixture, "a", "1");
+    fixture_flush(&fixture);
+    is_full = true;
+    expect_space(&fixture, 2 * reserve, true, true);
+    expect_space(&fixture, reserve + 100, false, true);
+    expect_space(&fixture, reserve - 100, false, false);
+    sr_store_set_quota(fixture.store, 1);
+    expect_space(&fixture, 2 * reserve, false, true);
+    is_full = false;
+    free_bytes = 0;
+    fixture_close(&fixture);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_short_write_on_a_full_disk_is_retried),
         cmocka_unit_test(a_short_write_with_free_space_fails_the_store),
+        cmocka_unit_test(puts_leave_space_for_audited_reads),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

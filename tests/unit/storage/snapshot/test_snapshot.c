@@ -725,6 +725,16 @@ static void corrupt_finished_index(void *lmdb, enum sr_staging_phase phase, doub
     }
 }
 
+/* The next flush stores this digest, as if a row of the log had been lost. */
+static void corrupt_log_digest(void *arg, enum sr_staging_phase phase, double fraction)
+{
+    struct sr_lmdb *lmdb = arg;
+
+    if (phase == SR_STAGING_KEY_INDEX && fraction >= 1) {
+        lmdb->digests.sums[SR_DIGEST_LOG]++;
+    }
+}
+
 static void a_large_state_is_checked_while_it_is_read_back(void **state)
 {
     struct fixture *source = *state;
@@ -734,19 +744,23 @@ static void a_large_state_is_checked_while_it_is_read_back(void **state)
     }
     fixture_flush(source);
     struct stream *stream = stream_of(source);
-    for (int is_corrupt = 0; is_corrupt < 2; is_corrupt++) {
+    enum { INTACT, CORRUPT_INDEX, CORRUPT_LOG, CASES };
+    for (int kind = INTACT; kind < CASES; kind++) {
         struct fixture target;
         struct sr_err err = {0};
+        bool is_corrupt = kind != INTACT;
         target_init(&target);
         struct sr_snapshot_writer *writer = writer_open_staging(&target, 4);
         writer->options.check_first_bytes_max = 1;
         put_from(writer, stream, 0);
         if (is_corrupt) {
-            writer->progress =
-                (struct sr_staging_progress){corrupt_finished_index, &writer->store->lmdb};
+            writer->progress = (struct sr_staging_progress){
+                kind == CORRUPT_LOG ? corrupt_log_digest : corrupt_finished_index,
+                &writer->store->lmdb};
         }
         assert_int_equal(sr_snapshot_writer_finish(writer, &err), is_corrupt ? SR_CORRUPT : SR_OK);
-        assert_true(writer->store->lmdb.fully_checked);
+        assert_int_equal(writer->store->lmdb.fully_checked, !is_corrupt);
+        assert_int_equal(strstr(err.text, "log: a row was removed") != NULL, kind == CORRUPT_LOG);
         sr_snapshot_writer_close(writer);
         fixture_close(&target);
     }

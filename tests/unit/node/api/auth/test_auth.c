@@ -11,6 +11,8 @@
 #include "base/clock.h"
 #include "node/api/auth/password_rules.h"
 #include "node/api/core/core.h"
+#include "node/api/core/read_threads.h"
+#include "node/api/core/shares.h"
 #include "proto/auth.pb-c.h"
 #include "proto/lease.pb-c.h"
 #include "proto/level.h"
@@ -1075,6 +1077,114 @@ static void a_renewal_reads_the_keys_of_its_lease_once(void **state)
     expect_error(finished(world, test), SR_API_PERMISSION_DENIED);
 }
 
+static unsigned thread_batches;
+
+/* In a world with read threads, every read runs on one, as if no page were cached. */
+WRAP(bool, api_read_threads_want, (struct api_read_threads * threads, enum api_read_size size))
+{
+    (void)size;
+    thread_batches++;
+    return __real_api_read_threads_want(threads, API_READ_BULK);
+}
+
+static bool has_requested_read(struct world *world)
+{
+    world->handler.on_wake(world->handler.arg);
+    iterate_until_idle(world);
+    return consensus.reads != NULL;
+}
+
+static void a_renewal_reads_uncached_keys_on_a_thread(void **state)
+{
+    struct world *world = *state;
+    grant_lease(world);
+    attach(world, "", "a");
+    configure(world);
+    for (size_t is_denied = 0; is_denied < 2; is_denied++) {
+        thread_batches = 0;
+        struct test_call *test = start_renewal(world);
+        WAIT_UNTIL(has_requested_read(world));
+        assert_int_equal(thread_batches, 1);
+        assert_int_equal(sr_container(consensus.reads, struct sr_read, msg)->lease_count,
+                         !is_denied);
+        complete_reads(world, SR_API_NONE);
+        await_response(world, test);
+        assert_int_equal(test->code, is_denied ? SR_GRPC_PERMISSION_DENIED : SR_GRPC_OK);
+        call_free(test);
+        attach(world, token_of(log_in(world, "root", "root")), "c");
+    }
+}
+
+/* Behind those, the lease would expire although its holder renews it. */
+static void a_renewal_does_not_queue_behind_long_reads(void **state)
+{
+    struct world *world = *state;
+    grant_lease(world);
+    attach(world, "", "a");
+    configure(world);
+    struct test_call *test = start_renewal(world);
+    struct api_identity *identity = test->call.identity;
+    struct sr_quota *time = &identity->share->quotas[SR_RESOURCE_LOOP_TIME];
+    time->limit = 1;
+    time->used = 2;
+    identity->running_count += SR_LONG_READS_MAX;
+    iterate_until_idle(world);
+    assert_null(consensus.reads); /* it does wait for its share of time */
+    time->used = 0;
+    time->limit = INT64_MAX;
+    advance(world, 100);
+    iterate_until_idle(world);
+    bool is_waiting = !sr_list_is_empty(&identity->stalled);
+    identity->running_count -= SR_LONG_READS_MAX;
+    assert_false(is_waiting);
+    succeeds(finished(world, test));
+}
+
+static struct world *racing_world;
+
+/* Applies the proposals just after the loop has read the permissions, as the apply thread can. */
+WRAP(struct sr_access *, api_lend_access,
+     (struct sr_api * api, Strongroom__Caller *caller, struct api_batch *batch))
+{
+    if (racing_world != NULL && thread_batches == 2) {
+        commit(SR_TAKE(racing_world));
+    }
+    return __real_api_lend_access(api, caller, batch);
+}
+
+/* Only the first batch has a key that the user loses, and only the last has the new permissions. */
+static void a_renewal_checks_all_keys_with_the_same_permissions(void **state)
+{
+    struct world *world = *state;
+    grant_lease(world);
+    for (int i = 0; i < SR_READ_BATCH_KEYS + 10; i++) {
+        char key[16];
+        snprintf(key, sizeof(key), "b%05d", i);
+        attach(world, "", key);
+    }
+    (void)sr_store_freeze(world->store, true);
+    assert_int_equal(sr_store_flush(world->store, NULL), SR_OK);
+    attach(world, "", "0"); /* the keys in memory are read first */
+    succeeds(add_role(world, "", "first"));
+    succeeds(grant(world, "", "first", READWRITE, "0", "1"));
+    configure(world);
+    succeeds(grant_role(world, token_of(log_in(world, "root", "root")), "anna", "first"));
+
+    Etcdserverpb__AuthRoleDeleteRequest request = ETCDSERVERPB__AUTH_ROLE_DELETE_REQUEST__INIT;
+    request.role = text("first");
+    struct test_call *removal = call_new(AUTH "RoleDelete", &request.base);
+    removal->call.actor = "root";
+    call_make(world, removal);
+    thread_batches = 0;
+    racing_world = world;
+    struct test_call *test = start_renewal(world);
+    WAIT_UNTIL(has_requested_read(world));
+    assert_null(racing_world);
+    assert_int_equal(sr_container(consensus.reads, struct sr_read, msg)->lease_count, 0);
+    succeeds(removal);
+    call_cancel(world, test);
+}
+
 static void a_renewal_is_authorized_after_its_read_index(void **state)
 {
     struct world *world = *state;
@@ -1236,6 +1346,11 @@ int main(void)
         TEST(an_export_ends_with_its_role),
         TEST(an_observer_ends_when_its_token_expires),
         TEST(a_renewal_reads_the_keys_of_its_lease_once),
+        cmocka_unit_test_setup_teardown(a_renewal_reads_uncached_keys_on_a_thread,
+                                        world_open_with_read_threads, world_close),
+        TEST(a_renewal_does_not_queue_behind_long_reads),
+        cmocka_unit_test_setup_teardown(a_renewal_checks_all_keys_with_the_same_permissions,
+                                        world_open_with_read_threads, world_close),
         TEST(a_renewal_is_authorized_after_its_read_index),
         TEST(a_json_client_may_retry_a_renewal_with_a_new_token),
         TEST(a_lagging_node_stops_trusting_its_permissions),

@@ -4,6 +4,7 @@
  */
 #include "storage/audit/event.h"
 #include "storage/audit/key_list.h"
+#include "storage/audit/query.h"
 #include "tests/unit/storage/audit_commands.h"
 
 static struct sr_audit_entry entry;
@@ -61,6 +62,20 @@ static void test_only_the_first_step_of_a_removal_counts(void **state)
     }
 }
 
+static void test_hiding_and_showing_records_are_writes(void **state)
+{
+    (void)state;
+    static const char *const operations[] = {"erasure.erase", "erasure.approve", "erasure.suspend",
+                                             "erasure.cancel"};
+    const struct sr_audit_query query = {.key = "person/1/notes", .writes = true};
+    for (size_t i = 0; i < sizeof(operations) / sizeof(operations[0]); i++) {
+        decode(operations[i], SR_AUDIT_ABOUT, "");
+        assert_true(sr_audit_query_matches(&query, &entry));
+    }
+    decode("erasure.expire", SR_AUDIT_ABOUT, "");
+    assert_false(sr_audit_query_matches(&query, &entry));
+}
+
 static void test_a_reason_cannot_forge_fields(void **state)
 {
     (void)state;
@@ -116,6 +131,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_only_the_first_step_of_a_removal_counts),
+        cmocka_unit_test(test_hiding_and_showing_records_are_writes),
         cmocka_unit_test(test_a_reason_cannot_forge_fields),
         cmocka_unit_test(test_a_promotion_is_the_last_of_its_list),
         cmocka_unit_test(test_differences_are_classified),

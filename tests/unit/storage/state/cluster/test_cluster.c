@@ -516,6 +516,11 @@ static void no_space_of_a_majority_stops_puts(void **state)
     applied(fixture, raise_alarm(3, NO_SPACE));
     applied(fixture, put_text("k", "w")); /* a majority still has space */
     applied(fixture, raise_alarm(1, NO_SPACE));
+    assert_int_equal(sr_store_alarms(fixture->store),
+                     SR_ALARM_NO_SPACE | SR_ALARM_NO_PUTS | SR_ALARM_NO_AUDITED_READS);
+    Strongroom__Command *only_puts = raise_alarm(1, NO_SPACE);
+    only_puts->cluster->raise->has_space_for_reads = true;
+    applied(fixture, only_puts);
     assert_int_equal(sr_store_alarms(fixture->store), SR_ALARM_NO_SPACE | SR_ALARM_NO_PUTS);
     apply_fails(fixture, put_text("k", "w"), SR_API_NO_SPACE);
     apply_fails(fixture, txn(otherwise(txn_request(), op_put(put_request("k", "w")))),

@@ -11,7 +11,7 @@
  * which a rebuild must omit. */
 struct entry_dump {
     struct sr_buf names; /* of each record: its key, and the names in its list */
-    size_t rows;
+    size_t items;
     uint64_t counts[SR_INDEXES_MAX + 1][2];
 };
 
@@ -56,9 +56,9 @@ static inline void dump_record(struct sr_view *view, struct sr_bytes key, struct
         assert_int_equal(sr_entries_seek(view, name, false, &entry, NULL), SR_OK);
         assert_true(!entry.is_stale && sr_bytes_equal(sr_buf_bytes(&entry.name), name) &&
                     sr_bytes_equal(sr_buf_bytes(&entry.key), key));
-        dump->rows++;
+        dump->items++;
     }
-    dump->rows += has_list;
+    dump->items += has_list;
 }
 
 static inline struct entry_dump dump_entries(struct sr_store *store)
@@ -77,25 +77,12 @@ static inline struct entry_dump dump_entries(struct sr_store *store)
     return dump;
 }
 
-/* Returns the number of rows in the table `entries`, and verifies its digest. */
-static inline size_t verified_rows(struct sr_store *store)
-{
-    SR_AUTO_PTR(sr_view_close) struct sr_view *view = NULL;
-    MDB_stat stat;
-    assert_int_equal(sr_view_open(store, &view, NULL), SR_OK);
-    assert_int_equal(sr_table_digest_verify(&store->lmdb.digests, SR_DIGEST_ENTRIES, view->txn,
-                                            store->lmdb.entries, NULL),
-                     SR_OK);
-    assert_int_equal(mdb_stat(view->txn, store->lmdb.entries, &stat), 0);
-    return stat.ms_entries;
-}
-
-/* Asserts that LMDB has the rows and counts of @expected, and no others. */
+/* Asserts that LMDB has the items and counts of @expected, and no others. */
 static inline void assert_entries(struct sr_store *store, const struct entry_dump *expected)
 {
     SR_AUTO(entry_dump_close) struct entry_dump dump = dump_entries(store);
     assert_true(sr_bytes_equal(sr_buf_bytes(&dump.names), sr_buf_bytes(&expected->names)));
-    assert_int_equal(verified_rows(store), expected->rows);
+    assert_int_equal(verify_blocks(store).items, expected->items);
     for (unsigned id = 1; id <= SR_INDEXES_MAX; id++) {
         for (enum sr_entry_kind kind = SR_ENTRY_INDEXED; kind <= SR_ENTRY_SKIPPED; kind++) {
             assert_int_equal(sr_entries_count(store, id, kind), expected->counts[id][kind]);

@@ -8,6 +8,7 @@
 #include "storage/policy/index_definition.h"
 #include "storage/state/index/build.h"
 #include "tests/index_check.h"
+#include "tests/unit/storage/mvcc/entry_blocks.h"
 #include "tests/unit/storage/policy_commands.h"
 #include "tests/unit/storage/state/erasure/subject_commands.h"
 
@@ -90,11 +91,18 @@ static inline enum sr_api_error set(struct fixture *fixture, const char *key, co
     return apply(fixture, encrypted(fixture, put(record(key, json))))->error;
 }
 
-static inline int start(void **state)
+static inline int start_without_blocks(void **state)
 {
     commands_setup(state);
     applied(*state, policy_init("cluster.administrators[0]=ada cluster.administrators[1]=bob "
                                 "erasure.subjects[0]=p/*/ erasure.grace_period=1s"));
+    return 0;
+}
+
+static inline int start(void **state)
+{
+    (void)start_without_blocks(state);
+    allow_blocks(*state);
     return 0;
 }
 

@@ -39,14 +39,10 @@ static const char *found(struct fixture *fixture, const char *start, const char 
     return keys;
 }
 
-static size_t stored_rows(struct fixture *fixture)
+static size_t stored_items(struct fixture *fixture)
 {
-    SR_AUTO_PTR(sr_view_close) struct sr_view *view = NULL;
-    MDB_stat stat;
     fixture_flush(fixture);
-    assert_int_equal(sr_view_open(fixture->store, &view, NULL), SR_OK);
-    assert_int_equal(mdb_stat(view->txn, fixture->store->lmdb.entries, &stat), 0);
-    return stat.ms_entries;
+    return verify_blocks(fixture->store).items;
 }
 
 static void values_are_ordered_and_compared_by_meaning(void **state)
@@ -227,7 +223,7 @@ static void uniqueness_holds_at_the_end_of_a_transaction(void **state)
     Etcdserverpb__PutRequest *touch = put_request("c", "");
     touch->ignore_value = true;
     apply_fails(*state, both(op_put(touch), op_put(record("e", "1"))), SR_API_INDEX_DUPLICATE);
-    assert_int_equal(stored_rows(*state), 4);
+    assert_int_equal(stored_items(*state), 4);
     assert_string_equal(found(*state, "", ""), "cd");
 }
 
@@ -244,11 +240,11 @@ static void a_hidden_subject_keeps_its_values_until_it_is_erased(void **state)
     applied(*state, cancel("p/1/"));
     assert_string_equal(found(*state, "1", NULL), "p/1/k");
     applied(*state, hide("p/1/"));
-    assert_int_equal(stored_rows(*state), 3);
+    assert_int_equal(stored_items(*state), 3);
     applied(*state, policy_elapse(0));
     applied(*state, policy_elapse(1000));
     applied(*state, destroy("p/1/"));
-    assert_int_equal(stored_rows(*state), 0);
+    assert_int_equal(stored_items(*state), 0);
     assert_int_equal(set(*state, "p/2/k", "1"), SR_API_NONE);
 }
 
@@ -268,7 +264,7 @@ static void a_build_fails_at_a_duplicate_and_a_unique_drop_waits(void **state)
     assert_int_equal(set(*state, "101", "101"), SR_API_NONE);
     applied(*state, drop("x"));
     applied(*state, advance(UINT32_MAX));
-    assert_int_equal(stored_rows(*state), 0);
+    assert_int_equal(stored_items(*state), 0);
 
     applied(*state, create("x", "*", "$.n", true));
     applied(*state, advance(UINT32_MAX));
@@ -396,11 +392,11 @@ static void a_flush_deletes_a_bounded_number_of_entries(void **state)
     for (int i = 100; i < 200; i++) {
         applied(fixture, put(record(text("%d", i), text("%d", i))));
     }
-    assert_int_equal(stored_rows(fixture), 200);
+    assert_int_equal(stored_items(fixture), 200);
     fixture->options.memtable_entries_max = 10;
     fixture_reopen(fixture);
     applied(fixture, del(delete_request("1", "2")));
-    assert_int_equal(stored_rows(fixture), 90 * 3);
+    assert_int_equal(stored_items(fixture), 90 * 3);
     fixture_reopen(fixture);
     assert_string_equal(found(fixture, "", ""), "");
     applied(fixture, both(op_put(record("a", "198")), op_put(record("199", "199"))));
@@ -409,7 +405,7 @@ static void a_flush_deletes_a_bounded_number_of_entries(void **state)
         assert_int_equal(sr_store_flush(fixture->store, NULL), SR_OK);
         assert_string_equal(found(fixture, "", ""), "a199");
     }
-    assert_int_equal(stored_rows(fixture), 4);
+    assert_int_equal(stored_items(fixture), 4);
     assert_true(indexes_equal_scans(fixture->store));
 }
 
@@ -433,7 +429,7 @@ static void a_flush_defers_the_deletions_of_updates_too(void **state)
     fixture->options.memtable_entries_max = 10;
     fixture_reopen(fixture);
     renumber(fixture, 1000);
-    assert_int_equal(stored_rows(fixture), 10 * 2 + 90 * 4);
+    assert_int_equal(stored_items(fixture), 10 * 2 + 90 * 4);
     for (size_t i = 0; i < sizeof(offsets) / sizeof(offsets[0]); i++) {
         renumber(fixture, offsets[i]);
         fixture_flush(fixture);
@@ -445,7 +441,7 @@ static void a_flush_defers_the_deletions_of_updates_too(void **state)
     while (sr_store_has_work(fixture->store)) {
         assert_int_equal(sr_store_flush(fixture->store, NULL), SR_OK);
     }
-    assert_int_equal(stored_rows(fixture), 200);
+    assert_int_equal(stored_items(fixture), 200);
     assert_true(indexes_equal_scans(fixture->store));
 }
 
@@ -495,6 +491,9 @@ static void indexes_equal_scans_after_random_changes(void **state)
     fixture_flush(fixture);
     for (int i = 0; i < 1500; i++) {
         (void)apply(fixture, encrypted(fixture, random_change(&seed)));
+        if (i == 500) {
+            allow_blocks(fixture);
+        }
         uint64_t action = fixture_random(&seed) % 100;
         if (action < 6) {
             (void)sr_store_freeze(fixture->store, true);
@@ -506,7 +505,7 @@ static void indexes_equal_scans_after_random_changes(void **state)
         assert_true(indexes_equal_scans(fixture->store));
         commands_reset();
     }
-    assert_true(stored_rows(fixture) > 20);
+    assert_true(stored_items(fixture) > 20);
     assert_int_equal(sr_scrub_all(fixture->store, &(struct sr_err){0}), SR_OK);
 }
 
@@ -526,7 +525,8 @@ int main(void)
         TEST(a_page_of_several_steps_shows_one_state),
         TEST(a_flush_deletes_a_bounded_number_of_entries),
         TEST(a_flush_defers_the_deletions_of_updates_too),
-        TEST(indexes_equal_scans_after_random_changes),
+        cmocka_unit_test_setup_teardown(indexes_equal_scans_after_random_changes,
+                                        start_without_blocks, teardown),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

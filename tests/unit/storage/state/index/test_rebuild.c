@@ -313,7 +313,7 @@ static int end_pass(void *arg, struct sr_err *err)
     struct pass *pass = arg;
     (void)err;
     pass->ends++;
-    assert_int_equal(verified_rows(pass->fixture->store), 0);
+    assert_int_equal(verify_blocks(pass->fixture->store).items, 0);
     if (pass->deleted != NULL) {
         applied(pass->fixture, del(delete_request(pass->deleted, "")));
     }

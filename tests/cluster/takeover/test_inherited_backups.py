@@ -1,0 +1,73 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Tests the backups that a restored cluster has inherited, which are the store's long-term archive."""
+
+import time
+
+import pytest
+
+from harness.backup.remainders import superseded, wait_inherited
+from harness.backup.site import Site
+from harness.cluster import wait_for
+from harness.command import cli_json
+
+LOST = "inherited backup is missing from the target"
+FINDING = ("target_repaired", "far")
+
+
+@pytest.fixture
+def site(tmp_path):
+    made = Site(tmp_path, claim_timeout="1s")
+    yield made
+    made.close()
+
+
+def inherit(site):
+    """Returns a restored cluster that has surveyed the two full backups of its parent, and the parent's ID."""
+    site.run()
+    site.cluster.put("bed/8", "free")
+    site.cluster.strongroom("backup", "create")
+    site.first.kill()
+    new, old = site.restored(), site.first.stored_cluster_id()
+    wait_inherited(new, old)
+    return new, old
+
+
+@pytest.mark.parametrize("objects", ["*", "*.srm"])
+def test_the_deletion_of_inherited_backups_is_reported(site, objects):
+    """Decision 0499."""
+    new, old = inherit(site)
+    assert FINDING not in new.findings()
+    for path in (site.target / old / "full").glob(objects):
+        path.unlink()
+    new.strongroom("backup", "create")  # makes a survey due
+    wait_for(lambda: FINDING in new.findings(), "the finding")
+    assert LOST in new.nodes[0].log()
+    assert f"last found missing or corrupt: {old}/full/" in new.strongroom("backup", "status", check=False).stdout
+
+
+def test_the_expiry_of_inherited_backups_is_no_loss(site):
+    site.first.backup["retention"] = {"last": 4, "daily": 0, "monthly": 0, "yearly": 0, "incremental_days": 0}
+    new, old = inherit(site)
+    assert any((site.target / old / "full").iterdir())
+
+    def has_expired():
+        new.put("bed/7", str(time.time()))
+        new.strongroom("backup", "create")
+        return superseded(new, old).get("backups", 0) == 0
+
+    wait_for(has_expired, "the inherited backups to expire")
+    time.sleep(3)  # a suspected loss would be confirmed after one claim_timeout
+    assert FINDING not in new.findings() and LOST not in new.nodes[0].log()
+
+
+def test_inherited_backups_need_the_fingerprint_of_their_own_cluster(site):
+    site.run()
+    recorded = cli_json(site.cluster, "backup", "status")[0]["fingerprint"]
+    site.first.kill()
+    new = site.restored()
+    verify = "backup", "verify", "--from", site.url, "--cluster", site.first.stored_cluster_id(), "--signed-by"
+
+    rejected = new.strongroom(*verify, cli_json(new, "backup", "status")[0]["fingerprint"], check=False)
+    assert rejected.returncode == 1 and "foreign" in rejected.stdout + rejected.stderr
+    assert "last fingerprint that you recorded" in rejected.stderr and "backup create" not in rejected.stderr
+    new.strongroom(*verify, recorded)
