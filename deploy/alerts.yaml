@@ -277,8 +277,8 @@ groups:
         expr: time() - max by (cluster, cluster_id, target) (strongroom_backup_repaired_timestamp_seconds * on (job, instance) group_left (cluster, cluster_id) strongroom:node_with_leader > 0) < 6 * 3600
         labels: {severity: critical, condition: repaired}
         annotations:
-          summary: Subject keys or an announcement were missing or corrupt at a target.
-          description: "{{ $labels.cluster }} is storing an object at {{ $labels.target }} again. Something deletes or changes objects there."
+          summary: Subject keys, an announcement, or an inherited backup were missing or corrupt at a target.
+          description: "{{ $labels.cluster }} has found an object missing or corrupt at {{ $labels.target }}. Something deletes or changes objects there."
           runbook_url: "docs/operations/alerts.md#strongroombackupmissing"
       - alert: StrongroomBackupFailing
         expr: max by (cluster, cluster_id, target) (strongroom_backup_lock_renewal_failed * on (job, instance) group_left (cluster, cluster_id) strongroom:node_with_leader) > 0
@@ -414,21 +414,21 @@ groups:
           description: "{{ $labels.member }} of {{ $labels.cluster }} has not completed a scrub for a week, or ever."
           runbook_url: "docs/operations/alerts.md#strongroomscruboverdue"
       - alert: StrongroomCertificateExpiring
-        expr: (strongroom_certificate_expiration_timestamp_seconds{certificate!="crl"} - time() < clamp_max(strongroom_certificate_lifetime_seconds / 4, 30 * 86400)) * on (job, instance) group_left (cluster, cluster_id, member) strongroom_node_info
+        expr: (strongroom_certificate_expiration_timestamp_seconds{certificate!="crl"} - time() < clamp_max(strongroom_certificate_lifetime_seconds / 25, 30 * 86400)) * on (job, instance) group_left (cluster, cluster_id, member) strongroom_node_info
         labels: {severity: warning, condition: due}
         annotations:
           summary: A certificate is due for renewal.
           description: "The {{ $labels.certificate }} certificate of the {{ $labels.port }} port of {{ $labels.member }} of {{ $labels.cluster }} expires in {{ $value | humanizeDuration }}."
           runbook_url: "docs/operations/alerts.md#strongroomcertificateexpiring"
       - alert: StrongroomCertificateExpiring
-        expr: (strongroom_certificate_expiration_timestamp_seconds{certificate!="crl"} - time() < clamp_max(strongroom_certificate_lifetime_seconds / 8, 7 * 86400)) * on (job, instance) group_left (cluster, cluster_id, member) strongroom_node_info
+        expr: (strongroom_certificate_expiration_timestamp_seconds{certificate!="crl"} - time() < clamp_max(strongroom_certificate_lifetime_seconds / 50, 7 * 86400)) * on (job, instance) group_left (cluster, cluster_id, member) strongroom_node_info
         labels: {severity: critical, condition: imminent}
         annotations:
           summary: A certificate is about to expire.
           description: "The {{ $labels.certificate }} certificate of the {{ $labels.port }} port of {{ $labels.member }} of {{ $labels.cluster }} expires in {{ $value | humanizeDuration }}."
           runbook_url: "docs/operations/alerts.md#strongroomcertificateexpiring"
       - alert: StrongroomCertificateExpiring
-        expr: (strongroom_certificate_expiration_timestamp_seconds{certificate="crl"} - time() < clamp_max(strongroom_certificate_lifetime_seconds / 4, 2 * 86400)) * on (job, instance) group_left (cluster, cluster_id, member) strongroom_node_info
+        expr: (strongroom_certificate_expiration_timestamp_seconds{certificate="crl"} - time() < clamp_max(strongroom_certificate_lifetime_seconds / 10, 2 * 86400)) * on (job, instance) group_left (cluster, cluster_id, member) strongroom_node_info
         labels: {severity: critical, condition: crl}
         annotations:
           summary: A revocation list is about to expire.

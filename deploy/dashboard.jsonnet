@@ -31,7 +31,7 @@ local stats = [
   stat('Alarms', 'none', 'sum(max by (alarm) (%s))' % gauge('cluster_alarms'), 'green', 1, 'red'),
   stat('Since last scheduled backup', 's', 'time() - min(max by (target) (%s))' % ofLeader('backup_last_success_timestamp_seconds{type=~"full|consolidated"}'), 'green', 36000, 'red'),
   stat('Since last restore test', 's', 'time() - min(%s)' % ofLeader('restore_test_last_success_timestamp_seconds'), 'green', 86400, 'red'),
-  stat('Days to certificate expiry', 'none', '(min(%s) - time()) / 86400' % gauge('certificate_expiration_timestamp_seconds'), 'red', 0.25, 'green'),
+  stat('Days to certificate expiry', 'none', '(min(%s) - time()) / 86400' % gauge('certificate_expiration_timestamp_seconds'), 'red', 0.04, 'green'),
 ];
 local plots = [
   plot('Puts', 'ops', rate('puts_total')),

@@ -115,7 +115,7 @@ audit:
 # The login rules, once authentication is enabled (docs/operations/users.md).
 auth:
   # Authentication is always on: the policy enables it, no node serves records without it, and
-  # `auth disable` is rejected. The user root is created without a password: a client certificate with
+  # `access auth disable` is rejected. The user root is created without a password: a client certificate with
   # that common name is the administrator. `strongroom cluster init` writes true.
   required: false
   # With optional, a client without a certificate can log in with a password, and can do nothing before
@@ -138,7 +138,7 @@ auth:
   # How long a node serves users after it last confirmed with a quorum that its permissions are current,
   # 1s to 365d. A node that is cut off serves stale reads, also to a revoked user, for at most this long.
   max_staleness: 15s
-  # One administrator can read one subject without a grant: `strongroom emergency open`.
+  # One administrator can read one subject without a grant: `strongroom access emergency open`.
   emergency_access:
     max_duration: 4h # how long it stays open, up to 1d; 0 disables emergency access
     max_per_day: 3 # how many one administrator can open in 24 hours, 1 to 32
@@ -223,7 +223,7 @@ erasure:
   subjects: [] # such as ["person/*/"]
   # An erased subject is hidden at once. Its key is destroyed after this time, or when a second name in
   # cluster.administrators confirms. Until then the erasure can be canceled. A policy that weakens protection and
-  # `backup discard` wait in the same way. With 0, one administrator can change any
+  # `takeover discard` wait in the same way. With 0, one administrator can change any
   # setting, and make all backups of all subjects unreadable in seconds.
   grace_period: 7d
   # The time within which an erasure must be able to complete, from its request, 1s to 730d. A policy is rejected if

@@ -147,7 +147,7 @@ tour_promotion() {
     step "Lose the region east. Promote the standbys in the region west, and carry on."
     eventually "the standby" has_revision 4 "$(metric "$(leader)" revision)"
     kill_nodes "n1, n2, and n3" 1 2 3
-    check 0 'region west serves.*of cluster' 'strongroom cluster promote --profile failover | head -n 3'
+    check 0 'region west serves.*of cluster' 'strongroom takeover promote --profile failover | head -n 3'
     [[ $output =~ of\ cluster\ ([0-9a-f]+) ]] && first_cluster=${BASH_REMATCH[1]}
     check 0 '^penicillin$' 'strongroom get person/4711/allergy --profile nurse'
     check 0 '' 'strongroom put person/4711/ward 12 --profile nurse'
@@ -158,7 +158,7 @@ tour_restore() {
     kill_nodes "n4, n5, and n6" 4 5 6
     check 0 '' 'rm -r n?/data n?/master.key'
     check 0 '' 'strongroom key generate master --out n1/master.key'
-    local restore="strongroom backup restore --target other-region --recovery-key recovery.key \\
+    local restore="strongroom takeover restore --target other-region --recovery-key recovery.key \\
          --cluster $first_cluster --at $1 --config n1/strongroom.yaml"
     check 1 'has served since.*--accept [0-9a-f]+' "$restore 2>&1 | grep -o -e 'cluster .* served.*' -e '--accept.*'"
     check 0 'skipped +1 ' "$restore ${output##*$'\n'} 2>&1 | grep 'skipped'"

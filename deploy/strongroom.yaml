@@ -43,7 +43,7 @@ cluster:
   name: records # identifies the cluster in metrics and backups; required
   # 1 to 9 members. Three members in three zones tolerate the loss of one zone. Required.
   members:
-    - name: n1 # the member's name, which is also a DNS name in the SAN of its certificate
+    - name: n1 # the member's name, which its certificate must have; see peer.certificate_names
       zone: a # the member's failure domain, such as a data center
       # The member's region. Optional, but required for all members if one is a standby.
       # region: eu-central-1
@@ -79,7 +79,7 @@ cluster:
   #   # read. Omit it if the member was added without a token.
   #   token_file: /etc/strongroom/join/token
   # The policy of a new cluster, in the format of policy.yaml. It must be the same on all initial members.
-  # A running cluster ignores it; only `backup restore`, `cluster recover`, and `cluster import-etcd` read it
+  # A running cluster ignores it; only `takeover restore`, `takeover recover`, and `cluster import-etcd` read it
   # later. Default: none, so a new cluster gets the default policy, without authentication.
   # initial_policy: /etc/strongroom/policy.yaml
   # Up to 64 common names that may promote this node's region to a new cluster, which stops the old one
@@ -118,6 +118,10 @@ client:
   # Open connections, 1 to 10000, of about 100 KiB each. Further ones are closed immediately. One host
   # can use three quarters of them. The node needs this many open files plus 704 (LimitNOFILE).
   max_connections: 10000
+  # The addresses or networks of load balancers that send the PROXY protocol, up to 64. Their connections
+  # to this port and to the console must begin with its header, whose client address is then audited
+  # (docs/operations/load-balancer.md).
+  # trusted_proxies: [10.0.4.0/28]
   # A call that waits this long for the other members times out, 100ms to 10m. The time spent reading
   # is not limited. As in etcd, the default is 5s plus two election timeouts, which outlasts an election.
   request_timeout: 7s
@@ -127,13 +131,19 @@ client:
   # tenth is added at random.
   watch_progress_interval: 10m
 
-# The peer port: mutual TLS 1.3. Each certificate has its member's name as a DNS name in the SAN.
+# The peer port: mutual TLS 1.3. Each certificate has a name of its member in the SAN.
 peer:
   listen: 0.0.0.0:2380 # the address that members connect to; required
   tls: # required; may be the same files as for the client port
     certificate: /etc/strongroom/tls/n1.crt
     private_key: /etc/strongroom/tls/n1.key
     ca: /etc/strongroom/tls/ca.crt
+  # Up to 32 rules for the DNS name or URI that a member's certificate must have, the same on all nodes.
+  # {name} is the member's name, and a rule that starts with NAME= is for that member only. No unrelated
+  # host may match a rule (docs/operations/company-ca.md). Default: the member's name is the DNS name.
+  # certificate_names:
+  #   - "{name}.records.example"
+  #   - n3=db17.example
   # Addresses that override those in the membership. Use them only when so many members have moved that
   # there is no quorum to update it (docs/operations/change-address.md).
   # address_overrides:

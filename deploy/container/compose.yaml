@@ -67,7 +67,7 @@ services:
     ports: ["127.0.0.1:23793:2379"]
     volumes: [n3-keys:/etc/strongroom:ro, n3-data:/var/lib/strongroom]
   # The CLI, with the administrator's certificate.
-  console:
+  cli:
     <<: *common
     command: [sleep, 3650d]
     depends_on:

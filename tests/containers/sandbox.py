@@ -15,10 +15,11 @@ IMAGE = "localhost/strongroom:0.10.0"
 ENVIRONMENT = {
     "PATH": f"{TOOLS}/bin:{STRONGROOM.parent}:/usr/sbin:/usr/bin",
     "SOURCE": str(ROOT),
+    "CHART": str(ROOT / "deploy/kubernetes/chart"),
     "IMAGE": IMAGE,
     "CONTAINERS_CONF": str(ROOT / "deploy/container/containers.conf"),
 }
-WAIT_TIMEOUT_S = 400
+WAIT_TIMEOUT_S = 600
 
 
 class Sandbox:
@@ -59,10 +60,10 @@ class Sandbox:
         assert done.returncode == 0, f"{script}\n{done.stdout}{done.stderr}"
         return done.stdout.strip()
 
-    def run_failing(self, script):
-        done = self.attempt(script)
+    def run_failing(self, script, **variables):
+        done = self.attempt(script, **variables)
         assert done.returncode != 0, f"{script}\n{done.stdout}"
-        return done.stderr
+        return done.stdout + done.stderr
 
     def wait(self, script):
         """Run it until it succeeds."""

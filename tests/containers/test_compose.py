@@ -11,7 +11,7 @@ UP, COPY = blocks("containers")
 DOCKER = """export DOCKER_HOST=unix:///run/podman.sock; cd $SOURCE/deploy/container
             docker() { docker-"$@"; }
          """
-COMMAND = "podman exec strongroom-console-1 strongroom"
+COMMAND = "podman exec strongroom-cli-1 strongroom"
 
 
 @pytest.fixture(scope="module")

@@ -41,6 +41,12 @@ def commands(program, *words):
         yield from commands(program, *words, child)
 
 
+def aliases():
+    """Maps the former names of commands to their current ones. It reads the source, because no help lists them."""
+    table = re.search(r"aliases\[\] = \{(.*?)\n\};", (ROOT / "cli/commands.c").read_text(), re.S)[1]
+    return dict(re.findall(r'\{"(.+?)", "(.+?)"\}', table))
+
+
 def settings(prefix, section):
     for key in section.get("keys", ()):
         name = prefix + key["name"]
@@ -93,6 +99,7 @@ def facts(build):
     tables = json.loads(output(build / "docs/site/reference_tables"))
     return {
         *commands(build / "cli/strongroom"),
+        *(fact for former in aliases() for fact in commands(build / "cli/strongroom", *former.split())),
         *commands(build / "node/strongroomd"),
         *settings("configuration ", tables["configuration"]),
         *settings("policy ", tables["policy"]),

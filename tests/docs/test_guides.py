@@ -7,7 +7,7 @@ from systems import guides
 def test_the_blocks_are_in_the_expected_order_and_use_known_variables():
     for name in guides.BLOCKS:
         assert guides.blocks(name)
-    assert guides.master_key_drop_ins() and guides.tarball_installation()
+    assert guides.master_key_drop_ins() and guides.tarball_installation() and guides.ansible_inventories()
 
 
 def test_the_commands_in_the_prose_are_present():

@@ -245,6 +245,9 @@ def test_the_lint_rejects_incomplete_evidence(tmp_path):
         "docs/guarantees.md": "- **P1: Tested.**\n- **P10: Untested.**\n",
         "tests/quick.txt": "# P1 Tested\ntests/test_a.py::test_renamed\n# P10 Untested\n",
         "tests/test_a.py": "def test_one():\n",
+        "docs/erasure-path.md": "[`step`](../node/a.c) [`called`](../node/a.c) [`node/a.c`](../node/a.c) "
+        "[`step`](../node/b.c)",
+        "node/a.c": "void called(void);\nstatic int step(void)\n{\n    called();\n}\n",
         "docs/security.md": "- **It holds,** always.\n- **Untested.**\n- A limit.\n",
         "docs/compliance.md": "- **Empty:** see `test_one`.\n",
         "docs/evidence.toml": 'security.it-holds = ["test_a.py::test_one", "test_a.py::test_two", "test_b.py"]\n'
@@ -256,6 +259,8 @@ def test_the_lint_rejects_incomplete_evidence(tmp_path):
     assert done.returncode == 1 and done.stderr.splitlines() == [
         "tests/quick.txt: the guarantee P10 has no test",
         "tests/quick.txt: tests/test_a.py::test_renamed does not exist",
+        "docs/erasure-path.md: node/a.c does not define called",
+        "docs/erasure-path.md: node/b.c does not exist",
         "docs/evidence.toml: tests/test_a.py::test_two does not exist",
         "docs/evidence.toml: tests/test_b.py does not exist",
         "docs/security.md: the promise untested has no tests in docs/evidence.toml",

@@ -34,6 +34,23 @@ TEST(a_wrong_config_names_its_field)
     }
 }
 
+/* A failed strongroom_open leaves no client, and a failed strongroom_acquire no lock. An
+ * application's cleanup passes those on. */
+TEST(a_missing_client_or_lock_is_harmless)
+{
+    EXPECT(INVALID, acquire, db, T(""), 5, NULL);
+    assert_null(last->lock);
+    EXPECT(INVALID, release, db, NULL, NULL);
+    assert_message_has("lock");
+    EXPECT(INVALID, proclaim, db, NULL, T("value"), NULL);
+    EXPECT(INVALID, get, NULL, T("a"), NULL);
+    assert_int_equal(strongroom_cancel(NULL, 1), 0);
+    assert_int_equal(strongroom_lease_left_ms(NULL, 1), 0);
+    assert_int_equal(strongroom_fd(NULL), -1);
+    strongroom_dispatch(NULL);
+    strongroom_shutdown(NULL);
+}
+
 TEST(an_unsent_write_has_a_known_outcome)
 {
     struct strongroom *client = open_with((struct strongroom_config){.endpoints = "localhost:1"});
@@ -162,7 +179,7 @@ int main(void)
         RUN(a_wrong_config_names_its_field),      RUN(an_unsent_write_has_a_known_outcome),
         RUN(completions_run_on_the_callers_loop), RUN(a_completion_must_not_wait),
         RUN(a_canceled_write_is_not_sent),        RUN(a_canceled_lock_leaves_its_queue),
-        RUN(a_shutdown_wakes_blocked_calls),
+        RUN(a_shutdown_wakes_blocked_calls),      RUN(a_missing_client_or_lock_is_harmless),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -4,7 +4,8 @@
 import time
 
 EXIT_REMOVED = 3
-# The library lists the members every 5 s (client/lib/probe.c). Only a compressed life replaces all of them sooner.
+# The library lists the members every 5 s (client/lib/cluster/probe.c). Only a compressed life replaces all of
+# them sooner.
 DISCOVERY_S = 7
 
 

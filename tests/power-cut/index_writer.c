@@ -6,7 +6,7 @@
  *   index_writer write DIR STEP FLAG   prints the step, or "done" if there were fewer;
  *                                      FLAG is that of EXT4_IOC_SHUTDOWN
  *   index_writer verify DIR            prints "after" if a node would install the state, and
- *                                      otherwise "before", and then how many rows it lacks
+ *                                      otherwise "before", and then how many items it lacks
  *
  * A state that a node would install must have all entries. Any other must get them when its staging
  * resumes. The keys and the indexed values contain the texts that `run` looks for on the disk.
@@ -133,7 +133,7 @@ static void verify(void)
     teardown(&source);
     bool is_complete = sr_incoming_is_complete(&datadir);
     struct sr_store *store = open_staged();
-    size_t lacking = expected.rows - verified_rows(store);
+    size_t lacking = expected.items - verify_blocks(store).items;
     if (!is_complete) {
         sr_store_close(store);
         finish(open_writer());

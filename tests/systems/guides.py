@@ -3,7 +3,7 @@
 
 Those tests run a guide's commands by position, and are too slow for CI, so an edit of a guide could break them unnoticed.
 They therefore read the guides only through this module, which compares each with what they expect, and
-tests/docs/test_guides.py makes the same comparisons in CI. If one fails, adapt both the table and test_packages.py.
+tests/docs/test_guides.py makes the same comparisons in CI. If one fails, adapt both the table and the tests in tests/systems.
 """
 
 import re
@@ -14,6 +14,10 @@ from harness.runbook import blocks_of
 # For each guide: the variables that the tests set, and a phrase of each `sh` block.
 BLOCKS = {
     "add-a-node": ("NAME ZONE HOST DIR", ["member add"]),
+    "ansible": (
+        "PLAYBOOKS FROM FINGERPRINT DIGEST",
+        ["install.yml", "update.yml", "add.yml", "create-ca", "switch-ca.yml", "restore.yml", "signed_by", "accept"],
+    ),
     "audit": (
         "PREFIX SINCE UNTIL MANIFESTS EXPORT FINGERPRINT",
         ["audit status", "audit search", "audit export", "audit verify"],
@@ -24,11 +28,11 @@ BLOCKS = {
         "NEW NAME CA CERTIFICATE PRIVATE_KEY",
         ["create-ca", '>>"$CA"', "reload", "create-node", "create-client", 'cp "$NEW/ca.crt"'],
     ),
-    "disaster": ("FROM CONFIG RECOVERY_KEY NAME", ["backup restore", "systemctl start", "member wait", "shred"]),
+    "disaster": ("FROM CONFIG RECOVERY_KEY NAME", [" restore --", "systemctl start", "member wait", "shred"]),
     "drain": ("NAME", ["member drain", "systemctl start", "move-leader"]),
     "erasure": ("SUBJECT REASON", ["erase --reason"]),
     "install": ("", ["strongroom cluster init "]),
-    "keys": ("HOST", ["node rotate-key"]),
+    "keys": ("HOST", [" rotate-"]),
     "lost-quorum": (
         "CONFIG DATA_DIR MASTER_KEY TAKEOVER_KEY",
         ["recover --report", "recover --config", "systemctl start"],
@@ -124,6 +128,13 @@ def commands_for_alerts(node, url, key_file):
 def master_key_drop_ins():
     """The systemd drop-in files for a hardware token, and for an encrypted credential."""
     return checked("keys", blocks_of(path_of("keys"), "ini"), ["PKCS11_MODULE", "LoadCredentialEncrypted"])
+
+
+def ansible_inventories():
+    """The inventory of a new cluster, and the lines that leave certificates to an agent, add two members, and replace one."""
+    return checked(
+        "ansible", blocks_of(path_of("ansible"), "ini"), ["[strongroom]", "unmanaged", "n5.example", "replaces=n3"]
+    )
 
 
 def tarball_installation():

@@ -8,7 +8,7 @@ from pathlib import Path
 from harness.cluster import LONG_TIMEOUT_S, ROOT, wait_for
 from harness.runner.environment import USER
 
-NAMES = ["operator", "n1", "n2", "n3", "n4", "n5"]
+NAMES = ["operator", "n1", "n2", "n3", "n4", "n5", "n6"]
 
 # The host may not run systemd, so each container's cgroup is created manually.
 BOOT = """
@@ -71,7 +71,7 @@ class Machine:
         except (OSError, ValueError, IndexError):
             return False
 
-    def run(self, script, user="root", **variables):
+    def run(self, script, user="root", timeout_s=2 * LONG_TIMEOUT_S, **variables):
         return sh(
             "cd ~ || cd /\n" + script,
             [
@@ -91,6 +91,7 @@ class Machine:
                 "DEBIAN_FRONTEND=noninteractive",
                 *(f"{key}={value}" for key, value in variables.items()),
             ],
+            timeout_s=timeout_s,
         )
 
     def log(self):
@@ -121,15 +122,18 @@ class Machine:
 
 
 class Site:
-    """An operator's machine and three for nodes; `boot` adds more. They share /var/backups, and reach Debian's mirror."""
+    """An operator's machine and three for nodes; `boot` adds more. They share /var/backups, and reach Debian's mirror.
 
-    def __init__(self, directory, suite, cleanup):
+    Each has an SSH server, and the Debian packages that `packages` names.
+    """
+
+    def __init__(self, directory, suite, cleanup, packages=()):
         number = {"bookworm": 12, "trixie": 13}[suite]
         self.dir, self.suite, self.bridge, self.net = directory, suite, f"sr{number}", f"198.18.{number}"
         self.fresh = sh(f"deploy/packages/root {suite}", env=USER).split()[-1]
-        self.image = Path(self.fresh + ".ssh")
+        self.image = Path(".".join([self.fresh, "ssh", *packages]))
         if not self.image.exists():
-            self.make_image()
+            self.make_image(packages)
         sh(f"ip link add {self.bridge} up type bridge")
         cleanup.callback(sh, f"ip link del {self.bridge}")
         sh(f"ip address add {self.net}.1/24 dev {self.bridge}")
@@ -164,12 +168,12 @@ class Site:
         sh(f"cp build/packages/{self.suite}/*.deb {machine.root}/opt/")
         return machine
 
-    def make_image(self):
+    def make_image(self, packages):
         new = f"{self.image}.new"
         sh(f"rm -rf --one-file-system {new}; cp -a {self.fresh} {new}")
         sh(
-            """apt-get update
-              DEBIAN_FRONTEND=noninteractive apt-get install -y --no-install-recommends openssh-server
+            f"""apt-get update
+              DEBIAN_FRONTEND=noninteractive apt-get install -y --no-install-recommends openssh-server {" ".join(packages)}
               ssh-keygen -t ed25519 -N '' -f /root/.ssh/id_ed25519
               cp /root/.ssh/id_ed25519.pub /root/.ssh/authorized_keys
               echo StrictHostKeyChecking accept-new >/root/.ssh/config

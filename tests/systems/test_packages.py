@@ -12,7 +12,7 @@ import time
 import pytest
 
 from harness.audit import cluster as audited
-from harness.cluster import ROOT, wait_for
+from harness.cluster import LONG_TIMEOUT_S, ROOT, wait_for
 from harness.runbook import blocks_of
 from systems.guides import blocks, commands_for_alerts, commands_in, master_key_drop_ins, tarball_installation
 from systems.machines import Site, sh
@@ -219,6 +219,23 @@ def test_keys(site):
     run(rewrap)
     use(f"file: {KEY}", "")
     assert "penicillin" in enter("strongroom get ada", node)
+
+
+def test_the_unit_retries_a_credential_that_cannot_be_decrypted(site):
+    """As with a TPM that has locked itself. Here, systemd lacks the host's secret for longer than its limit on starts."""
+    node, secret = site.nodes[1], "/var/lib/systemd/credential.secret"
+    drop_in = "/etc/systemd/system/strongroom.service.d/key.conf"
+    node.run(
+        f"""systemd-creds encrypt --with-key=host --name master.key {KEY} /etc/strongroom/master.cred
+        mkdir -p $(dirname {drop_in}); echo "$DROP_IN" >{drop_in}; systemctl daemon-reload
+        mv {secret} secret; systemctl restart --no-block strongroom""",
+        DROP_IN=master_key_drop_ins()[1],
+    )
+    starts = int(node.unit("NRestarts")) + int(node.unit("StartLimitBurst"))
+    wait_for(lambda: int(node.unit("NRestarts")) > starts, "more attempts than the limit", LONG_TIMEOUT_S)
+    assert "243/CREDENTIALS" in node.log()
+    node.run(f"mv secret {secret}; strongroom member wait n2", **CLIENT)
+    node.run(f"rm {drop_in}; systemctl daemon-reload")
 
 
 def test_users(site):

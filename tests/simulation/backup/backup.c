@@ -59,7 +59,7 @@ void backup_close(struct world *world)
     }
 }
 
-/* Runs `backup discard`, which takes effect at once, because the grace period is 0 (world.c). */
+/* Runs `takeover discard`, which takes effect at once, because the grace period is 0 (world.c). */
 static void discard(struct member *leader, uint64_t cluster_id)
 {
     uint8_t random[SR_POLICY_RANDOM_BYTES];

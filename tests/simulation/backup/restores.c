@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Reads at a time as `get --at` does, and restores as `backup restore` does, with only the target
+ * Reads at a time as `get --at` does, and restores as `takeover restore` does, with only the target
  * and the recovery key.
  */
 #include <inttypes.h>

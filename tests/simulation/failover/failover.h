@@ -8,7 +8,7 @@
  *   cutover.c   moves the clients and their checkers to the new cluster
  *   rehearsal.c promotes copies of the standbys in an isolated network
  *   acceptor.c  the calls that a member serves
- *   operator.c  `strongroom cluster promote`, which is interrupted and run again
+ *   operator.c  `strongroom takeover promote`, which is interrupted and run again
  *   forks.c     the invariants
  */
 #ifndef SR_TESTS_SIMULATION_FAILOVER_H

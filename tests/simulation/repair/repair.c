@@ -163,7 +163,8 @@ static bool has_lost_quorum(struct world *world)
            world_leader(world) == WORLD_MEMBERS_MAX;
 }
 
-/* `strongroom cluster recover` continues the longest log, which must have every committed entry. */
+/* `strongroom takeover recover` continues the longest log, which must have every committed entry.
+ */
 static void check_recoverable(struct world *world)
 {
     uint64_t longest = 0;

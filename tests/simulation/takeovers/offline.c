@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Runs `strongroom backup restore` and `strongroom cluster recover`, from their command lines on.
+ * Runs `strongroom takeover restore` and `strongroom takeover recover`, from their command lines
+ * on.
  */
 #include <inttypes.h>
 #include <stdio.h>

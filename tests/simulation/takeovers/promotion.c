@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Promotes the standby as `strongroom cluster promote --force` does, but without the agreement of
+ * Promotes the standby as `strongroom takeover promote --force` does, but without the agreement of
  * several standbys, which the cluster simulation covers. The standby reads the targets for the
  * operator's consent, stores the decision, and restarts. Its startup does the rest (node.c).
  */

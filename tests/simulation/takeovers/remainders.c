@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Decides on remainders as `strongroom access merge` and `strongroom backup discard` do. The merge
- * uses the product's fetch and its translation of rows into calls, but makes the calls itself, and
- * all at once.
+ * Decides on remainders as `strongroom takeover merge` and `strongroom takeover discard` do. The
+ * merge uses the product's fetch and its translation of rows into calls, but makes the calls
+ * itself, and all at once.
  */
 #include <string.h>
 

@@ -10,12 +10,24 @@ app.kubernetes.io/instance: {{ .Release.Name | quote }}
 app.kubernetes.io/component: member
 {{- end }}
 
-{{- /* The members that have a pod. */}}
+{{- /* The members that are not removed. */}}
 {{- define "strongroom.members" -}}
 {{- range $name, $member := .Values.members }}
 {{- if ne ($member.state | default "") "removed" }}
 {{ dict $name $member | toYaml }}
 {{- end }}
+{{- end }}
+{{- end }}
+
+{{- /*
+The member that restores the backup: the first one. Empty without the value restore.from. Also empty while a member is
+in maintenance: its port is closed then, so restore.sh would conclude that it has no data.
+*/}}
+{{- define "strongroom.restorer" -}}
+{{- $states := list }}
+{{- range .Values.members }}{{ $states = append $states .state }}{{ end }}
+{{- if and .Values.restore.from (not (has "maintenance" $states)) }}
+{{- include "strongroom.members" . | fromYaml | keys | sortAlpha | first }}
 {{- end }}
 {{- end }}
 
@@ -37,7 +49,7 @@ securityContext:
   # Otherwise each mount makes all files group-accessible, and the node rejects its join token.
   fsGroupChangePolicy: OnRootMismatch
   seccompProfile: {type: RuntimeDefault}
-{{- range $field, $value := pick .Values "imagePullSecrets" "tolerations" "priorityClassName" "serviceAccountName" }}
+{{- range $field, $value := pick .Values "imagePullSecrets" "tolerations" "priorityClassName" }}
 {{- if $value }}
 {{ $field }}: {{ toJson $value }}
 {{- end }}
@@ -45,7 +57,6 @@ securityContext:
 {{- end }}
 
 {{- define "strongroom.container" -}}
-name: strongroom
 image: {{ .Values.image | quote }}
 terminationMessagePolicy: FallbackToLogsOnError
 securityContext:
@@ -73,30 +84,40 @@ env:
   secret: {secretName: {{ .Release.Name }}-operator, defaultMode: 288} # 0440
 {{- end }}
 
+{{- define "strongroom.apiVolume" -}}
+- name: kubernetes-api
+  projected:
+    defaultMode: 288 # 0440
+    sources:
+      # Without an audience, the token is for the API server, and gives no access to Strongroom.
+      - serviceAccountToken: {path: token, expirationSeconds: 3600}
+      - configMap: {name: kube-root-ca.crt, items: [{key: ca.crt, path: ca.crt}]}
+{{- end }}
+
 {{- /*
-The parts of a pod that reaches the backup targets: a member or the console. Each is empty, or has the indentation of a pod template.
-The policy hook gets none. It contacts no target, and runs before an upgrade creates the service account.
+The parts of a pod that reaches the backup targets: a member or the CLI pod. Each is empty, or has the indentation of a pod template.
+The sync job gets none, because it contacts no target.
 */}}
-{{- define "strongroom.backupAccount" }}
-{{- if and (not .Values.serviceAccountName) (or (.Values.backupAccess).azureClientId (.Values.backupAccess).googleServiceAccount) }}
-      serviceAccountName: {{ .Release.Name | quote }}
+{{- define "strongroom.serviceAccount" }}
+{{- if or .Values.serviceAccountName .Values.backupAccess.azureClientId .Values.backupAccess.googleServiceAccount }}
+      serviceAccountName: {{ .Values.serviceAccountName | default .Release.Name | quote }}
 {{- end }}
 {{- end }}
 
 {{- define "strongroom.backupLabels" }}
-{{- if (.Values.backupAccess).azureClientId }}
+{{- if .Values.backupAccess.azureClientId }}
         azure.workload.identity/use: "true"
 {{- end }}
 {{- end }}
 
 {{- define "strongroom.backupMount" }}
-{{- if (.Values.backupAccess).secretName }}
+{{- if .Values.backupAccess.secretName }}
             - {name: backup-credentials, mountPath: /etc/backup-credentials, readOnly: true}
 {{- end }}
 {{- end }}
 
 {{- define "strongroom.backupVolume" }}
-{{- with (.Values.backupAccess).secretName }}
+{{- with .Values.backupAccess.secretName }}
         - name: backup-credentials
           secret: {secretName: {{ quote . }}, defaultMode: 288} # 0440
 {{- end }}

@@ -1,5 +1,10 @@
 {{- /* SPDX-License-Identifier: Apache-2.0 */}}
 {{- with $issuer := .Values.certManager.issuerRef }}
+{{- range dig "cluster" "public_keys" list $.Values.policy }}
+  {{- if hasPrefix "root=" . }}
+    {{- fail "certManager: remove root from policy.cluster.public_keys, because cert-manager gives it other keys" }}
+  {{- end }}
+{{- end }}
 apiVersion: cert-manager.io/v1
 kind: Certificate
 metadata:
@@ -12,6 +17,16 @@ spec:
   usages: [digital signature, client auth]
   privateKey: {algorithm: ECDSA, rotationPolicy: Always}
 {{- range $name, $member := include "strongroom.members" $ | fromYaml }}
+{{- /* The name by the first rule of peer.certificate_names that applies to this member, as in `cluster init`. */}}
+{{- $identity := $name }}
+{{- range dig "peer" "certificate_names" list $.Values.config | reverse }}
+  {{- if contains "{name}" . }}
+    {{- $identity = replace "{name}" $name . }}
+  {{- else if hasPrefix (printf "%s=" $name) . }}
+    {{- $identity = trimPrefix (printf "%s=" $name) . }}
+  {{- end }}
+{{- end }}
+{{- $isUri := contains "://" $identity }}
 ---
 apiVersion: cert-manager.io/v1
 kind: Certificate
@@ -21,9 +36,14 @@ metadata:
 spec:
   secretName: {{ $.Release.Name }}-{{ $name }}-tls
   issuerRef: {{ toJson $issuer }}
-  commonName: {{ $name | quote }}
+  commonName: {{ or $isUri (gt (len $identity) 64) | ternary $name $identity | quote }}
+  {{- if $isUri }}
+  uris: [{{ quote $identity }}]
+  {{- end }}
   dnsNames:
-    - {{ $name | quote }}
+    {{- if not $isUri }}
+    - {{ quote $identity }}
+    {{- end }}
     - {{ include "strongroom.host" (list $ $name) }}
     - {{ $.Release.Name }}.{{ $.Release.Namespace }}.svc
   usages: [digital signature, server auth, client auth]

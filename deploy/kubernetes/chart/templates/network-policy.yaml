@@ -21,7 +21,7 @@ spec:
         {{- with .Values.networkPolicy.clients }}
         {{- toYaml . | nindent 8 }}
         {{- end }}
-    {{- if and (.Values.webConsole).enabled .Values.networkPolicy.webConsole }}
+    {{- if and .Values.webConsole.enabled .Values.networkPolicy.webConsole }}
     - ports: [{port: 2383}]
       from: {{- toYaml .Values.networkPolicy.webConsole | nindent 8 }}
     {{- end }}

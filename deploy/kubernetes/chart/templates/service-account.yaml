@@ -1,5 +1,5 @@
 {{- /* SPDX-License-Identifier: Apache-2.0 */}}
-{{- if include "strongroom.backupAccount" . }}
+{{- if and (include "strongroom.serviceAccount" .) (not .Values.serviceAccountName) }}
 apiVersion: v1
 kind: ServiceAccount
 metadata:

@@ -1,6 +1,5 @@
 {{- /* SPDX-License-Identifier: Apache-2.0 */}}
-{{- /* After `helm upgrade --reuse-values` from 0.9.0, webConsole is missing. The parentheses allow that. */}}
-{{- if (.Values.webConsole).enabled }}
+{{- if .Values.webConsole.enabled }}
 {{- $service := .Values.webConsole.service | default dict }}
 # A separate Service, so that exposing it does not expose the client port.
 apiVersion: v1

@@ -1,25 +1,26 @@
 {{- /* SPDX-License-Identifier: Apache-2.0 */}}
-{{- if .Values.console }}
+{{- if .Values.cli }}
 apiVersion: apps/v1
 kind: Deployment
 metadata:
-  name: {{ .Release.Name }}-console
+  name: {{ .Release.Name }}-cli
   namespace: {{ .Release.Namespace }}
 spec:
   selector:
     matchLabels: {{- include "strongroom.labels" . | nindent 6 }}
-      app.kubernetes.io/component: console
+      app.kubernetes.io/component: cli
   template:
     metadata:
       labels: {{- include "strongroom.labels" . | nindent 8 }}
-        app.kubernetes.io/component: console
+        app.kubernetes.io/component: cli
         {{- include "strongroom.backupLabels" . }}
     spec:
       {{- include "strongroom.pod" . | nindent 6 }}
-      {{- include "strongroom.backupAccount" . }}
+      {{- include "strongroom.serviceAccount" . }}
       nodeSelector: {{ toJson .Values.nodeSelector }}
       containers:
-        - {{ include "strongroom.container" . | indent 10 | trim }}
+        - name: strongroom
+          {{- include "strongroom.container" . | nindent 10 }}
           args: [sleep, 3650d]
           {{- include "strongroom.operator" . | nindent 10 }}
           resources:
