@@ -25,6 +25,7 @@ nav:
       - docs/concepts.md
       - docs/examples.md
       - Install a cluster: docs/operations/install.md
+      - Operate with Ansible: docs/operations/ansible.md
       - Going to production: docs/operations/production.md
       - Migrate from etcd: docs/operations/from-etcd.md
       - Import from another system: docs/operations/import.md
@@ -45,8 +46,8 @@ nav:
       - C: docs/client.md
       - .NET: client/dotnet/README.md
       - Identity providers: docs/operations/identity-providers.md
-      - Set up the web console: docs/operations/console-setup.md
       - Clients without certificates: docs/operations/without-certificates.md
+      - Behind a load balancer: docs/operations/load-balancer.md
       - Storage for kube-apiserver: docs/operations/kube-apiserver.md
   - Operators:
       - Overview: docs/operations/README.md
@@ -57,6 +58,7 @@ nav:
           - Kubernetes: docs/operations/kubernetes.md
           - Bootstrap: docs/operations/bootstrap.md
           - Monitoring: docs/operations/monitoring.md
+          - Set up the web console: docs/operations/console-setup.md
       - Protect data:
           - Backups: docs/operations/backups.md
           - Backup targets: docs/operations/targets.md
@@ -71,9 +73,6 @@ nav:
           - Encryption keys: docs/operations/keys.md
           - Audit log: docs/operations/audit.md
           - Feeding a SIEM: docs/operations/siem.md
-          - Access requests: docs/operations/access-request.md
-          - Erasure: docs/operations/erasure.md
-          - Retention and legal holds: docs/operations/retention.md
       - Maintenance runbooks:
           - Change the policy: docs/operations/policy.md
           - Compress small records: docs/operations/compression.md
@@ -87,6 +86,7 @@ nav:
           - Change an address: docs/operations/change-address.md
           - Renew certificates: docs/operations/certificates.md
           - Replace the CA: docs/operations/change-ca.md
+          - Use your company's CA: docs/operations/company-ca.md
           - Manage disk space: docs/operations/space.md
           - Shares of identities: docs/operations/shares.md
           - Slow calls: docs/operations/slow-calls.md
@@ -96,7 +96,7 @@ nav:
           - Automatic repairs: docs/operations/repair.md
           - Rebuild a node: docs/operations/rebuild.md
           - Replace a dead node: docs/operations/replace-a-dead-node.md
-          - Takeovers: docs/operations/takeovers.md
+          - Choose and finish a takeover: docs/operations/takeovers.md
           - Recover from quorum loss: docs/operations/lost-quorum.md
           - Fail over to another region: docs/operations/failover.md
           - Restore a backup: docs/operations/disaster.md
@@ -108,13 +108,19 @@ nav:
           - Revoke an identity or a certificate: docs/operations/revoke.md
           - Seal and unseal: docs/operations/seal.md
           - Report a bug: docs/operations/bug-report.md
+  - Privacy officers:
+      - Overview: docs/privacy-officers.md
+      - docs/console.md
+      - Access requests: docs/operations/access-request.md
+      - Erasure: docs/operations/erasure.md
+      - Retention and legal holds: docs/operations/retention.md
+      - Compliance report: docs/compliance.md
   - Design:
       - docs/guarantees.md
       - docs/limits.md
       - docs/architecture.md
+      - docs/erasure-path.md
       - Threat model: docs/security.md
-      - docs/console.md
-      - docs/compliance.md
       - docs/reference/evidence.md
       - docs/etcd-compatibility.md
       - Compatibility policy: docs/compatibility.md
@@ -132,6 +138,13 @@ nav:
       - docs/reference/limits.md
       - docs/reference/library.md
       - docs/reference/benchmarks.md
+      - Behind the runbooks:
+          - docs/reference/takeovers.md
+          - docs/reference/restore.md
+          - docs/reference/promotion.md
+          - docs/reference/repair.md
+          - docs/reference/revocation.md
+          - docs/reference/space.md
       - Formats:
           - Archives: docs/formats/archive.md
           - Manifests: docs/formats/manifest.md

@@ -77,8 +77,9 @@ def command_entries(manuals, words, common):
     """Yields the entry of a command, and then those of its subcommands."""
     if len(words) > 1:
         yield f"{'##' if len(words) == 2 else '###'} {' '.join(words)}"
-    children, shared = [], []
+    children, shared, heading = [], [], None
     for macro, lines in manuals["-".join(words)]:
+        heading = macro if macro.startswith(".SH") else heading
         if macro == "usage" or macro.startswith(".IP"):
             yield f"```text\n{lines[0].strip()}\n```"
         elif macro == ".PP":
@@ -87,8 +88,9 @@ def command_entries(manuals, words, common):
             yield f"**{macro[4:].capitalize()}**"
         elif macro.startswith(".TP") and tuple(lines) in common:
             shared.append(f"`{lines[0].split()[0]}`")
-        elif macro.startswith(".TP") and (anchor := "-".join([*words, lines[0]])) in manuals:
-            children.append([*words, lines[0]])
+        elif macro.startswith(".TP") and (anchor := "-".join([*words, *lines[0].split()])) in manuals:
+            if heading != ".SH COMMON COMMANDS":  # their groups list them again
+                children.append([*words, lines[0]])
             yield f"- [`{lines[0]}`](#{anchor}): {prose(lines[1])}"
         elif macro.startswith(".TP"):
             yield definition(*lines)
