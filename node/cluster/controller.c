@@ -34,7 +34,7 @@ struct sr_controller {
     struct sr_preference preference;
     struct sr_compactor compactor;
     bool quarantined;        /* as last logged */
-    bool was_disk_full;      /* in the last round */
+    bool was_disk_full;      /* in the last round, or since */
     uint64_t alarm_after_ms; /* earliest time to raise or clear NOSPACE */
     struct sr_consistency_check consistency_check;
     _Atomic uint64_t transfers;
@@ -186,23 +186,26 @@ static enum sr_disk_state published_space(const Strongroom__Membership *membersh
     return alarm->has_space_for_reads ? SR_SPACE_FOR_READS : SR_SPACE_NONE;
 }
 
-/* Raises, updates, or clears this node's NOSPACE alarm once the disk's state has been the same for
- * two rounds. */
-static void update_space_alarm(struct sr_controller *controller, uint64_t now_ms,
-                               const Strongroom__Membership *membership)
+/* What this node has space for, as far as the cluster's alarms can express it. */
+static enum sr_disk_state own_space(const struct sr_controller *controller,
+                                    const Strongroom__Membership *membership)
+{
+    enum sr_disk_state space = env_of(controller)->space(env_of(controller)->arg);
+    /* An alarm of 0.9.0 cannot express the difference between the two kinds of shortage. */
+    return space == SR_SPACE_FOR_READS &&
+                   sr_cluster_feature_level(membership) < SR_LEVEL_SPACE_FOR_READS
+               ? SR_SPACE_NONE
+               : space;
+}
+
+/* Raises, updates, or clears this node's NOSPACE alarm, unless it already shows @space. */
+static void publish_space(struct sr_controller *controller, uint64_t now_ms,
+                          const Strongroom__Membership *membership, enum sr_disk_state space)
 {
     Strongroom__ClusterChange change = STRONGROOM__CLUSTER_CHANGE__INIT;
     Strongroom__AlarmInfo alarm = STRONGROOM__ALARM_INFO__INIT;
-    enum sr_disk_state space = env_of(controller)->space(env_of(controller)->arg);
-    if (space == SR_SPACE_FOR_READS &&
-        sr_cluster_feature_level(membership) < SR_LEVEL_SPACE_FOR_READS) {
-        space = SR_SPACE_NONE; /* an alarm of 0.9.0 cannot express the difference */
-    }
     bool is_full = space != SR_SPACE_FOR_PUTS;
-    /* A disk that alternates between the two kinds of shortage is still full. */
-    bool is_stable = is_full == controller->was_disk_full;
-    controller->was_disk_full = is_full;
-    if (!is_stable || now_ms < controller->alarm_after_ms ||
+    if (now_ms < controller->alarm_after_ms ||
         sr_cluster_member(membership, controller->options.self) == NULL ||
         space == published_space(membership, controller->options.self)) {
         return;
@@ -226,6 +229,32 @@ static void update_space_alarm(struct sr_controller *controller, uint64_t now_ms
     } else { /* if the log is full, the outcome is unknown until there is space */
         controller->alarm_after_ms = now_ms + RETRY_MS;
     }
+}
+
+/* Raises the alarm without any delay. Until then, members with larger disks accept puts, and a few
+ * seconds of an import can use up this node's reserve. */
+static void raise_space_alarm(struct sr_controller *controller, uint64_t now_ms,
+                              const Strongroom__Membership *membership)
+{
+    enum sr_disk_state space = own_space(controller, membership);
+    if (space != SR_SPACE_FOR_PUTS &&
+        published_space(membership, controller->options.self) == SR_SPACE_FOR_PUTS) {
+        controller->was_disk_full = true;
+        publish_space(controller, now_ms, membership, space);
+    }
+}
+
+/* Clears the alarm only after two rounds with space, so that a disk at its limit does not change
+ * the membership with each flush. The kind of a shortage is updated once in a round. */
+static void update_space_alarm(struct sr_controller *controller, uint64_t now_ms,
+                               const Strongroom__Membership *membership)
+{
+    enum sr_disk_state space = own_space(controller, membership);
+    bool is_full = space != SR_SPACE_FOR_PUTS;
+    if (is_full || !controller->was_disk_full) {
+        publish_space(controller, now_ms, membership, space);
+    }
+    controller->was_disk_full = is_full;
 }
 
 /* ---- Leadership ---- */
@@ -329,6 +358,7 @@ bool sr_controller_react(struct sr_controller *controller)
         sr_store_membership(controller->options.store);
     atomic_store(&controller->feature_level, lowest_feature_level(controller, membership));
     update_quarantine(controller);
+    raise_space_alarm(controller, now_ms, membership);
     reconcile_membership(controller, now_ms, is_leader, membership);
     sr_backup_secret_tick(&controller->backup_secret, &controller->options, is_leader, membership);
     return membership->epoch > 0;

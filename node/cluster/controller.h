@@ -78,9 +78,10 @@ void sr_controller_free(struct sr_controller *controller); /* accepts NULL */
 
 /* These two may block for as long as env.change does. Call them from one thread. */
 
-/* Performs the bootstrap, publishing, and the work on the backup secret, and notes a quarantine.
- * Call it before each round, and whenever the leader or a system record has changed. Returns
- * whether the membership existed when it started. */
+/* Performs the bootstrap, publishing, and the work on the backup secret, raises the NOSPACE alarm,
+ * and notes a quarantine. Call it before each round, whenever the leader or a system record has
+ * changed, and when the store runs out of space. Returns whether the membership existed when it
+ * started. */
 bool sr_controller_react(struct sr_controller *controller);
 /* Runs one round of the remaining work. Call it once a second. */
 void sr_controller_tick(struct sr_controller *controller);

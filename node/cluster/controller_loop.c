@@ -306,6 +306,7 @@ static void *run(void *arg)
             (void)sr_clock_sleep(POLL_MS, &loop->worker.is_stopping);
             continue;
         }
+        bool had_space = sr_store_has_space(loop->options.store);
         bool must_poll = react(loop);
         if (sr_clock_monotonic_ns() >= next_round_ns) {
             run_round(loop);
@@ -315,6 +316,10 @@ static void *run(void *arg)
         next_reaction_ns = must_poll && poll_ns < next_round_ns ? poll_ns : next_round_ns;
         if (!sr_store_is_quarantined(loop->options.store)) {
             sr_index_task_run(&loop->index_task, &loop->options, &loop->worker, next_reaction_ns);
+        }
+        /* The build of an index may have consumed the wakeup that the NOSPACE alarm needs. */
+        if (had_space && !sr_store_has_space(loop->options.store)) {
+            sr_worker_wake(&loop->worker);
         }
         /* This is not the worker's sleep, so a wakeup neither ends it nor gets lost in it. */
         uint64_t spent_ms = sr_clock_monotonic_ms() - started_ms;

@@ -203,8 +203,9 @@ void sr_consensus_snapshot_progress(struct sr_consensus *consensus, uint64_t mem
 
 /* Returns this node's current consensus status. Any thread. */
 void sr_consensus_info(const struct sr_consensus *consensus, struct sr_consensus_info *ret_info);
-/* Wakes @worker whenever the leader changes, or an applied entry has changed a system record. It
- * replaces any earlier observer, which may be freed once this returns. NULL: none. Any thread. */
+/* Wakes @worker whenever the leader changes, an applied entry has changed a system record, or the
+ * store runs out of space for puts. It replaces any earlier observer, which may be freed once this
+ * returns. NULL: none. Any thread. */
 void sr_consensus_set_observer(struct sr_consensus *consensus, struct sr_worker *worker);
 
 /* Sends this node's state hash at the consistency check @index to all connected members. A report

@@ -161,6 +161,12 @@ static void publish_info(struct sr_consensus *consensus)
         pthread_cond_broadcast(&consensus->info_changed);
         wake_observer(consensus);
     }
+    /* Each flush measures the disk, and then wakes this loop. */
+    bool has_space = sr_store_has_space(consensus->options.store);
+    if (consensus->had_space && !has_space) {
+        wake_observer(consensus);
+    }
+    consensus->had_space = has_space;
     pthread_mutex_unlock(consensus->info_mutex);
 }
 

@@ -171,6 +171,7 @@ struct sr_consensus {
     size_t snapshot_count;
     struct sr_consensus_hashes hashes;
     struct sr_worker *observer; /* see sr_consensus_set_observer; may be NULL */
+    bool had_space;             /* sr_store_has_space in the loop's last iteration */
 };
 
 /* membership.c, on the loop or before it runs: records the members that this node was started with.

@@ -2,14 +2,18 @@
 """Tests that a node with a full disk rejects only puts, with etcd's quota error. No acknowledged write is lost, and
 the node recovers automatically when space is freed."""
 
+import os
+
+import grpc
 import pytest
+from etcd3.etcdrpc import rpc_pb2, rpc_pb2_grpc
 
 from harness.admin import admin
-from harness.cluster import Cluster, wait_for
+from harness.cluster import WAIT_TIMEOUT_S, Cluster, wait_for
 from harness.consistency import wait_equal
 from harness.faults import disk
 from harness.faults.disk import MIB, Disk
-from harness.faults.space import get, put, rejects_puts
+from harness.faults.space import EXCEEDED, get, put, rejects_puts
 from harness.install import bootstrap
 from harness.workload import Workload
 
@@ -148,6 +152,28 @@ def test_one_node_has_no_space_at_all(disks, role):
     for each in disks.nodes:
         workload.check_end(each)
     wait_equal(disks.nodes)
+
+
+def test_puts_through_a_large_disk_leave_the_reserve_of_the_small_ones(disks):
+    """The member that receives the puts has space, and learns of the shortage only from the others' alarms."""
+    large, *small = disks.nodes
+    assert put(large, "kept", b"kept") is None
+    for node in disks.nodes:
+        assert node.stop() == 0
+        # The larger reserve leaves only a few MiB of the disk for puts.
+        reserve = 44 * MIB if node in small else MIB
+        disks.storage = {**disks.storage, "memtable_bytes": MIB, "disk_reserve_bytes": reserve}
+        node.write_config()
+    disks.start()
+    value = os.urandom(MIB // 2)
+    with large.channel() as channel, pytest.raises(grpc.RpcError) as rejected:
+        for i in range(1000):
+            request = rpc_pb2.PutRequest(key=b"rubbish/%d" % i, value=value)
+            rpc_pb2_grpc.KVStub(channel).Put(request, timeout=WAIT_TIMEOUT_S)
+    assert rejected.value.details() == EXCEEDED
+    assert "strongroom_has_space 1" in admin(large, "/metrics")[1]
+    assert min(node.disk.free() for node in small) > 16 * MIB
+    expect_cleanup_works(disks, small[0])
 
 
 def test_a_start_on_a_full_disk_waits_for_space(one_node):

@@ -598,13 +598,12 @@ static void all_learn_that_the_disk_is_full(void **state)
     rounds(2);
     world.leads = false; /* each does it for itself */
     world.space = SR_SPACE_NONE;
-    rounds(1);
-    world.space = SR_SPACE_FOR_PUTS; /* a transient shortage */
-    rounds(5);
-    assert_int_equal(world.changes, 1);
-    world.space = SR_SPACE_NONE;
-    rounds(2);
+    sr_controller_react(world.controller); /* without waiting for a round */
     assert_int_equal(alarms_now(), 1);
+    for (int i = 0; i < 10; i++) { /* a disk at its limit */
+        world.space = i % 2 == 0 ? SR_SPACE_FOR_PUTS : SR_SPACE_NONE;
+        rounds(1);
+    }
     rounds(20);
     assert_int_equal(world.changes, 2);
     world.space = SR_SPACE_FOR_PUTS;
