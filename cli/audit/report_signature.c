@@ -158,10 +158,12 @@ static int verify_signature(struct sr_bytes signed_bytes, struct sr_bytes der, X
     SR_AUTO_PTR(CMS_ContentInfo_free)
     CMS_ContentInfo *signature = d2i_CMS_ContentInfo(NULL, &at, (long)der.size);
     SR_AUTO_PTR(BIO_free_all) BIO *content = open_content(signed_bytes);
+    /* Anyone can add revocation lists to a signature, because it does not cover them. So only those
+     * of the verifier count (CMS_NOCRL). */
     if (signature == NULL || content == NULL || at != der.data + der.size ||
         CMS_is_detached(signature) != 1 ||
         sk_CMS_SignerInfo_num(CMS_get0_SignerInfos(signature)) != 1 ||
-        CMS_verify(signature, NULL, store, content, NULL, CMS_BINARY) != 1) {
+        CMS_verify(signature, NULL, store, content, NULL, CMS_BINARY | CMS_NOCRL) != 1) {
         return fail_openssl(err, SR_CORRUPT, "the signature of the report is not valid");
     }
     X509 *author = NULL;

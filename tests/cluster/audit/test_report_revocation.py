@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """Tests `audit verify-report --crl` with a company's CA, where a root has signed the issuer of the author."""
 
+import base64
 import datetime
 import pathlib
 
@@ -55,12 +56,12 @@ class SignedReport:
         finally:
             cluster.close()
 
-    def error(self, trusted, lists):
+    def error(self, trusted, lists, name="report"):
         """Returns the message with which the report is rejected, or None."""
         cas, crl = self.directory / "cas", self.directory / "crl"
         cas.write_bytes(b"".join(self.cas[name] for name in trusted.split()))
         crl.write_bytes(lists)
-        done = run("audit", "verify-report", self.directory / "report", "--cacert", cas, "--crl", crl)
+        done = run("audit", "verify-report", self.directory / name, "--cacert", cas, "--crl", crl)
         return done.stderr if done.returncode != 0 else None
 
 
@@ -82,3 +83,34 @@ def test_the_issuer_must_have_a_current_list_without_the_author(report, trusted)
 @pytest.mark.parametrize("trusted", ["root", "root issuer"])
 def test_a_revoked_issuer_is_rejected(report, trusted):
     assert "certificate revoked" in report.error(trusted, report.issuer.list() + report.root.list(ISSUER_SERIAL))
+
+
+def der_bounds(element):
+    """Returns the offsets at which the content of the first element starts and ends."""
+    start = 2 + (element[1] - 128 if element[1] > 128 else 0)
+    return start, start + (int.from_bytes(element[2:start], "big") if start > 2 else element[1])
+
+
+def der_children(element):
+    rest, children = element[slice(*der_bounds(element))], []
+    while rest:
+        children.append(rest[: der_bounds(rest)[1]])
+        rest = rest[len(children[-1]) :]
+    return children
+
+
+def der(tag, *children):
+    content = b"".join(children)
+    return bytes([tag, 128 + 2]) + len(content).to_bytes(2, "big") + content
+
+
+def test_only_the_lists_of_the_verifier_count(report):
+    """A signature can carry revocation lists, which it does not cover."""
+    text, label, encoded = (report.directory / "report").read_text().rpartition("signature: ")
+    content_type, content = der_children(base64.b64decode(encoded))
+    *fields, signers = der_children(der_children(content)[0])  # SignedData (RFC 5652, section 5.1)
+    lists = der(0xA1, report.issuer.list(age=DAY, encoding=DER))
+    signature = der(0x30, content_type, der(0xA0, der(0x30, *fields, lists, signers)))
+    (report.directory / "with-list").write_text(f"{text}{label}{base64.b64encode(signature).decode()}\n")
+    assert report.error("root", report.issuer.list(), "with-list") is None
+    assert "certificate revoked" in report.error("root", report.issuer.list(report.author_serial), "with-list")
