@@ -152,6 +152,7 @@ struct report {
     struct report_entries found[REPORT_TOPIC_COUNT];
     struct report_history history;
     json_t *registered_requesters; /* see report_read_requesters */
+    bool lacks_requesters;         /* an error or the limit has left that map incomplete */
     const Strongroom__V1__PolicyState *policy_state;
     struct sr_policy policy;
     struct sr_err policy_err;
@@ -304,7 +305,8 @@ void report_subject_id(struct sr_bytes subject, uint8_t *out);
  * fails, or there are more than report.unfinished_max, some stay unknown. */
 void report_read_requesters(struct report *report);
 /* Returns who has requested the erasure that the confirmation @event carries out, or NULL if the
- * register has not shown that. The result belongs to @report. */
+ * register does not have it. REPORT_UNKNOWN_ACTOR: the register was not read completely. The result
+ * belongs to @report. */
 const char *report_registered_requester(const struct report *report,
                                         const struct sr_audit_event *event);
 

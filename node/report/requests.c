@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
  * Reports the register of erasures (decision 0401), as a part of the section on erasure. The
- * register is kept forever and survives takeovers, so none of this depends on the audit log.
+ * register is kept forever and survives takeovers. The audit log is needed only for a past period,
+ * to find the holds that have been released since.
  *
  * A request is graded by its deadline, whether it is open or closed. Its subject is named only
  * while the register has the name. The closed requests are therefore listed by the IDs of their
@@ -52,9 +53,13 @@ static void add_requester(void *arg, const Strongroom__ErasureRecord *record)
     char key[CONFIRMATION_KEY_BYTES];
     bool is_full = report->unfinished_max > 0 &&
                    json_object_size(report->registered_requesters) >= report->unfinished_max;
-    if (is_full || record->request == NULL || record->request->author[0] == 0 ||
+    if (record->request == NULL || record->request->author[0] == 0 ||
         record->subject_id.len != SR_SUBJECT_ID_BYTES || step == NULL || step->author[0] == 0 ||
         step->time_ms < report->query.since_ms || step->time_ms > period_end_ms(report)) {
+        return;
+    }
+    if (is_full) {
+        report->lacks_requesters = true;
         return;
     }
     confirmation_key(record->subject_id.data, step->time_ms, key);
@@ -66,7 +71,7 @@ void report_read_requesters(struct report *report)
 {
     Strongroom__V1__ErasureStatusRequest request = STRONGROOM__V1__ERASURE_STATUS_REQUEST__INIT;
     SR_AUTO(sr_buf_close) struct sr_buf after = {0};
-    struct sr_err err = {0}; /* the section on erasure makes these calls too, and reports errors */
+    struct sr_err err = {0}; /* a failure shows as an unknown requester */
     SR_AUTO_PTR(report_source_close)
     struct report_source *node = report->source->operations->open_responder(report->source);
     report->registered_requesters = report_new_names(report);
@@ -76,6 +81,7 @@ void report_read_requesters(struct report *report)
         const Strongroom__V1__ErasureStatusResponse *page =
             report_source_call(node, SR_METHOD_ERASURE_STATUS, &request.base, &err);
         if (page == NULL) {
+            report->lacks_requesters = true;
             return;
         }
         for (size_t i = 0; i < page->n_requests; i++) {
@@ -84,7 +90,9 @@ void report_read_requesters(struct report *report)
         sr_buf_clear(&after);
         sr_buf_append(&after, page->next_requests_after.data, page->next_requests_after.len);
     } while (after.size > 0);
-    (void)report_each_closed_request(node, add_requester, report, &err);
+    if (!report_each_closed_request(node, add_requester, report, &err)) {
+        report->lacks_requesters = true;
+    }
 }
 
 const char *report_registered_requester(const struct report *report,
@@ -94,7 +102,10 @@ const char *report_registered_requester(const struct report *report,
     char key[CONFIRMATION_KEY_BYTES];
     report_subject_id(event->subject, id);
     confirmation_key(id, event->entry->time_ms, key);
-    return json_string_value(json_object_getn(report->registered_requesters, key, sizeof(key)));
+    const json_t *name = json_object_getn(report->registered_requesters, key, sizeof(key));
+    /* The log is no substitute for a register that could not be read (decision 0495). */
+    return name == NULL && report->lacks_requesters ? REPORT_UNKNOWN_ACTOR
+                                                    : json_string_value(name);
 }
 
 /* ---- Deadlines ---- */
@@ -133,7 +144,9 @@ static bool may_have_been_held(const struct report *report, const Strongroom__Er
 static enum timeliness timeliness_of(const struct report *report,
                                      const Strongroom__ErasureRecord *record, uint64_t time_ms)
 {
-    if (record->deadline_ms == 0 || time_ms <= record->deadline_ms) {
+    /* A deadline after the period belongs to the report on a later one. */
+    if (record->deadline_ms == 0 || time_ms <= record->deadline_ms ||
+        record->deadline_ms >= period_end_ms(report)) {
         return IN_TIME;
     }
     if (record->suspension == NULL || record->request == NULL) {
@@ -276,7 +289,7 @@ static void add_closed(void *arg, const Strongroom__ErasureRecord *record)
     uint64_t time_ms = record->end->time_ms;
     uint64_t until_ms = period_end_ms(listing->report);
     /* A request that was closed after the period can have been overdue within it. */
-    if (time_ms >= period->since_ms && record->deadline_ms < until_ms) {
+    if (time_ms >= period->since_ms) {
         enum timeliness timeliness = timeliness_of(listing->report, record, time_ms);
         listing->late += timeliness == LATE;
         listing->delayed += timeliness == DELAYED;

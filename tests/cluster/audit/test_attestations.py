@@ -140,6 +140,7 @@ def test_a_release_does_not_change_the_report_of_an_earlier_period(one_node, hel
     start_with_subjects(one_node)
     one_node.put("person/1/notes", "text")
     one_node.apply_policy({"erasure.deadline": "1s"})
+    before = now()
     one_node.strongroom("hold", "place", *held, "--case", "inquest", "--reason", "order")
     one_node.strongroom("erase", "person/1/", "--reason", "request 19", "--yes", check=False)
     wait_report(one_node, "erasure", "Open after their deadline")
@@ -148,6 +149,7 @@ def test_a_release_does_not_change_the_report_of_an_earlier_period(one_node, hel
     report = Report(one_node, "--until", until)
     report.expect_no("erasure", "still open after their deadline")
     report.expect_event("erasure", "earlier: person/1/.")
+    Report(one_node, "--until", before).expect_no("erasure", "after their deadline")
     for period in (), ("--until", now()):
         Report(one_node, *period).expect("erasure", "not met", "still open after their deadline: person/1/.")
 
