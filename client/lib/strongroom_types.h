@@ -396,7 +396,9 @@ struct strongroom_options {
     int64_t revision;            /* 0: the newest */
     int64_t limit;
     int64_t lease;
-    const struct strongroom_lock *fence;        /* fail with EXPIRED unless this lock is held */
+    /* Fail with EXPIRED unless this lock is held. A call that does not list it fails with INVALID.
+     */
+    const struct strongroom_lock *fence;
     const struct strongroom_request_id *repeat; /* see "Exactly once" */
     /* Also for the requests that the call causes later: those of its stream or blob, and
      * the renewals and cleanup of its lease or lock. */

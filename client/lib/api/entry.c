@@ -35,6 +35,9 @@ static const struct strongroom_result constants[] = {
                  "correct the argument named in the message"),
     [RESULT_RESERVED] =
         CONSTANT(INVALID, RESERVED_ERROR, "initialize the struct with {0}, or upgrade the library"),
+    [RESULT_UNSUPPORTED_FENCE] =
+        CONSTANT(INVALID, "this call cannot be fenced",
+                 "pass options.fence only to the calls whose description lists it"),
     [RESULT_BLOCKS_COMPLETIONS] = CONSTANT(INVALID, "a blocking call is not allowed in a callback",
                                            "set options.done, or make the call on another thread"),
     [RESULT_NULL_ARGUMENT] = CONSTANT(INVALID, "the client, stream, blob, or lock is NULL",
@@ -89,7 +92,8 @@ static bool apply_options(struct call *call, const struct strongroom_options *op
 }
 
 /* Sets client.rejection if it returns false. */
-static bool may_begin(struct strongroom *client, const struct strongroom_options *options)
+static bool may_begin(struct strongroom *client, const struct strongroom_options *options,
+                      bool honors_fence)
 {
     if (client->is_shut_down) {
         client->rejection = &constants[RESULT_SHUT_DOWN];
@@ -101,6 +105,8 @@ static bool may_begin(struct strongroom *client, const struct strongroom_options
         client->rejection = &constants[RESULT_TOO_MANY_CALLS];
     } else if (reserved_is_used_by_options(options) || USES_RESERVED(options->caller)) {
         client->rejection = &constants[RESULT_RESERVED];
+    } else if (options->fence != NULL && !honors_fence) {
+        client->rejection = &constants[RESULT_UNSUPPORTED_FENCE];
     } else if (!caller_is_valid(options->caller)) {
         client->rejection = &constants[RESULT_INVALID_CALLER];
     } else if (!caller_end_user_is_valid(options->caller)) {
@@ -111,7 +117,8 @@ static bool may_begin(struct strongroom *client, const struct strongroom_options
     return false;
 }
 
-struct call *call_begin(struct strongroom *client, const struct strongroom_options **options)
+static struct call *begin(struct strongroom *client, const struct strongroom_options **options,
+                          bool honors_fence)
 {
     static const struct strongroom_options none;
     *options = *options != NULL ? *options : &none;
@@ -120,7 +127,7 @@ struct call *call_begin(struct strongroom *client, const struct strongroom_optio
     }
     client_lock(client);
     client_read_clock(client);
-    if (!may_begin(client, *options)) {
+    if (!may_begin(client, *options, honors_fence)) {
         return NULL;
     }
     struct call *call = call_new_for(client, (*options)->caller, NULL);
@@ -131,6 +138,16 @@ struct call *call_begin(struct strongroom *client, const struct strongroom_optio
     }
     client->call_count++;
     return call;
+}
+
+struct call *call_begin(struct strongroom *client, const struct strongroom_options **options)
+{
+    return begin(client, options, false);
+}
+
+struct call *call_begin_fenced(struct strongroom *client, const struct strongroom_options **options)
+{
+    return begin(client, options, true);
 }
 
 enum strongroom_code call_run(struct strongroom *client, struct call *call,

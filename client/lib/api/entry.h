@@ -13,6 +13,7 @@ enum result_constant {
     RESULT_INVALID_END_USER,
     RESULT_INVALID_CALLER,
     RESULT_RESERVED,
+    RESULT_UNSUPPORTED_FENCE,
     RESULT_BLOCKS_COMPLETIONS,
     RESULT_TOO_MANY_CALLS,
     RESULT_NO_MEMORY,
@@ -24,8 +25,12 @@ enum strongroom_code result_without_call(enum result_constant which,
                                          const struct strongroom_result **ret);
 
 /* Locks the mutex and creates a call. Replaces a NULL *@options with defaults. On failure, returns
- * NULL, and call_run reports the reason. */
+ * NULL, and call_run reports the reason. It rejects options.fence, because the application would
+ * otherwise rely on a protection that it does not have. */
 struct call *call_begin(struct strongroom *client, const struct strongroom_options **options);
+/* The same for a call that honors options.fence, by sending its requests with kv_send. */
+struct call *call_begin_fenced(struct strongroom *client,
+                               const struct strongroom_options **options);
 /* Waits for @call unless it is asynchronous, and unlocks the mutex. */
 enum strongroom_code call_run(struct strongroom *client, struct call *call,
                               const struct strongroom_result **ret);

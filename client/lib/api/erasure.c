@@ -3,9 +3,8 @@
  * Implements the calls that request, cancel, and query the erasure of a subject, and those for
  * legal holds and retain-until dates. Each is one request, and the server decides what is allowed.
  *
- * The changes reject options.fence. Only a transaction can check a fence, and they cannot be part
- * of one, so the application would rely on a protection that it does not have. They also stay with
- * their cluster after a takeover (CALL_ONE_CLUSTER in core/call.c).
+ * The changes cannot be fenced, because only a transaction can check a fence, and they cannot be
+ * part of one. They stay with their cluster after a takeover (CALL_ONE_CLUSTER in core/call.c).
  */
 #include "client/lib/api/kv.h"
 #include "proto/erasure.pb-c.h"
@@ -62,8 +61,8 @@ static enum strongroom_code change(struct strongroom *client, enum sr_method_id 
     Strongroom__V1__EraseRequest request = STRONGROOM__V1__ERASE_REQUEST__INIT;
     request.subject = binary_of(subject);
     request.reason = (char *)(uintptr_t)reason;
-    if (call != NULL && (reason == NULL || options->fence != NULL)) {
-        call_fail(call, STRONGROOM_INVALID, "an erasure needs a reason, and cannot be fenced");
+    if (call != NULL && reason == NULL) {
+        call_fail(call, STRONGROOM_INVALID, "an erasure needs a reason");
     } else if (call != NULL) {
         call_send(call, method, CALL_WRITE, &request.base, then);
     }
@@ -135,9 +134,8 @@ static enum strongroom_code change_hold(struct strongroom *client, enum sr_metho
     request.subject = binary_of(subject);
     request.case_name = (char *)(uintptr_t)case_name;
     request.reason = (char *)(uintptr_t)reason;
-    if (call != NULL && (case_name == NULL || reason == NULL || options->fence != NULL)) {
-        call_fail(call, STRONGROOM_INVALID,
-                  "a hold needs a case and a reason, and cannot be fenced");
+    if (call != NULL && (case_name == NULL || reason == NULL)) {
+        call_fail(call, STRONGROOM_INVALID, "a hold needs a case and a reason");
     } else if (call != NULL) {
         call_send(call, method, CALL_WRITE, &request.base, on_policy_changed);
     }
@@ -176,9 +174,8 @@ enum strongroom_code strongroom_retention_set(struct strongroom *client,
     if (retain_until != NULL) {
         request.retain_until = (char *)(uintptr_t)retain_until;
     }
-    if (call != NULL && (reason == NULL || options->fence != NULL)) {
-        call_fail(call, STRONGROOM_INVALID,
-                  "a retain-until date needs a reason, and cannot be fenced");
+    if (call != NULL && reason == NULL) {
+        call_fail(call, STRONGROOM_INVALID, "a retain-until date needs a reason");
     } else if (call != NULL) {
         call_send(call, SR_METHOD_POLICY_SET_RETENTION, CALL_WRITE, &request.base,
                   on_policy_changed);

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
  * Implements strongroom_find, which reads one page of a lookup in one of the server's indexes. An
- * option that a lookup cannot honor is rejected, because ignoring a revision or a fence would
+ * option that a lookup cannot honor is rejected, because ignoring a revision would
  * return records that look right.
  */
 #include "client/lib/api/kv.h"
@@ -61,8 +61,8 @@ enum strongroom_code strongroom_find(struct strongroom *client,
         call_fail(call, STRONGROOM_INVALID, RESERVED_ERROR);
     } else if (call != NULL && lacks_value(query)) {
         call_fail(call, STRONGROOM_INVALID, "a value of the query is NULL");
-    } else if (call != NULL && (options->revision != 0 || options->fence != NULL)) {
-        call_fail(call, STRONGROOM_INVALID, "a lookup supports neither a revision nor a fence");
+    } else if (call != NULL && options->revision != 0) {
+        call_fail(call, STRONGROOM_INVALID, "a lookup does not support a revision");
     } else if (call != NULL) {
         send_query(call, query, options->limit);
     }

@@ -221,7 +221,7 @@ enum strongroom_code strongroom_get(struct strongroom *client, struct strongroom
                                     const struct strongroom_options *options,
                                     const struct strongroom_result **ret)
 {
-    struct call *call = call_begin(client, &options);
+    struct call *call = call_begin_fenced(client, &options);
     struct operation get;
     struct key_range range;
     if (call != NULL && kv_keys(call, &call->arena, key, options, &range)) {
@@ -239,7 +239,7 @@ enum strongroom_code strongroom_put_with_origin(struct strongroom *client,
                                                 const struct strongroom_options *options,
                                                 const struct strongroom_result **ret)
 {
-    struct call *call = call_begin(client, &options);
+    struct call *call = call_begin_fenced(client, &options);
     struct operation put;
     if (call != NULL && USES_RESERVED(origin)) {
         call_fail(call, STRONGROOM_INVALID, RESERVED_ERROR);
@@ -266,7 +266,7 @@ enum strongroom_code strongroom_delete(struct strongroom *client, struct strongr
                                        const struct strongroom_options *options,
                                        const struct strongroom_result **ret)
 {
-    struct call *call = call_begin(client, &options);
+    struct call *call = call_begin_fenced(client, &options);
     struct operation delete;
     struct key_range range;
     if (call != NULL && operation_delete_validate(key, options) != NULL) {

@@ -76,8 +76,6 @@ static struct queue *new_queue(struct call *call, struct strongroom_bytes name, 
     }
     call->task = queue;
     call->cleanup = leave_queue;
-    /* The reads are fenced by the candidate's own key instead (on_joined). */
-    call->fence = NULL;
     queue->check = check;
     /* This checks that the longest key fits, and then keeps only "name/" of it. */
     queue->prefix =

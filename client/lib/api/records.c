@@ -268,7 +268,7 @@ enum strongroom_code strongroom_update(struct strongroom *client, struct strongr
                                        const struct strongroom_options *options,
                                        const struct strongroom_result **ret)
 {
-    struct call *call = call_begin(client, &options);
+    struct call *call = call_begin_fenced(client, &options);
     if (call != NULL && modify == NULL) {
         call_fail(call, STRONGROOM_INVALID, "modify is NULL");
     } else if (call != NULL) {
@@ -283,7 +283,7 @@ enum strongroom_code strongroom_counter_add(struct strongroom *client, struct st
                                             const struct strongroom_options *options,
                                             const struct strongroom_result **ret)
 {
-    struct call *call = call_begin(client, &options);
+    struct call *call = call_begin_fenced(client, &options);
     if (call != NULL) {
         begin_change(call, key, (struct change){.write = write_sum, .amount = amount});
     }
@@ -296,7 +296,7 @@ enum strongroom_code strongroom_journal_append(struct strongroom *client,
                                                const struct strongroom_options *options,
                                                const struct strongroom_result **ret)
 {
-    struct call *call = call_begin(client, &options);
+    struct call *call = call_begin_fenced(client, &options);
     if (call != NULL) {
         struct change append = {.write = write_sum, .amount = 1};
         append.entry_key = kv_key_below(call, name, FIRST_ENTRY);

@@ -266,7 +266,7 @@ enum strongroom_code strongroom_commit(struct strongroom *client, const struct s
                                        const struct strongroom_options *options,
                                        const struct strongroom_result **ret)
 {
-    struct call *call = call_begin(client, &options);
+    struct call *call = call_begin_fenced(client, &options);
     if (call != NULL) {
         send_txn(call, (struct strongroom_txn *)(uintptr_t)txn); /* protobuf-c does not use const */
     }

@@ -357,8 +357,8 @@ static int32_t submit_request(struct endpoint *endpoint, struct call *call)
     if (call_has(call, CALL_RETAINED)) {
         headers[count++] = header("strongroom-retained", "true", constant);
     }
+    sr_check(count + 3 <= sizeof(headers) / sizeof(headers[0])); /* space for add_caller */
     count += call_has(call, CALL_PROBE) ? 0 : add_caller(call, headers + count, caller);
-    sr_check(count <= sizeof(headers) / sizeof(headers[0]));
     return connection_start_stream(&endpoint->connection, headers, count, read_request, call);
 }
 

@@ -149,6 +149,15 @@ def test_a_disconnected_lock_holder_is_notified_and_fenced(single, relay, client
     client.get("fenced", expect="NOT_FOUND")
 
 
+def test_no_call_ignores_a_fence(client):
+    client.acquire("lock", ttl=60)
+    for call in client.range, client.watch, client.blob_create, client.acquire:
+        assert call("other", ttl=60, fence=True, expect="INVALID").message == "this call cannot be fenced"
+    client.put("fenced", fence=True)
+    client.release(fence=True)
+    client.put("fenced", fence=True, expect="EXPIRED")
+
+
 def test_reconnects_leak_no_resources(relay, client, record_property):
     def after(reconnects):
         """Returns the minimum usage over the last rounds, because any one round may see a half-open connection."""
