@@ -142,6 +142,26 @@ static void renew_full_backups(struct renewal *renewal)
     }
 }
 
+/* The inherited full backups are the store's long-term archive, so they are protected like the
+ * cluster's own. Their incremental ones only restore earlier times, and are not renewed. */
+static void renew_inherited(struct renewal *renewal)
+{
+    const Strongroom__KeptBackups *kept = sr_backup_kept(renewal->catalog, renewal->config->name);
+    for (size_t i = 0; i < 2 * kept->n_full; i++) {
+        const Strongroom__KeptFullBackup *full = kept->full[i / 2];
+        struct sr_object_parts parts = {.cluster_id = full->cluster_id,
+                                        .kind = SR_ARCHIVE_FULL,
+                                        .type = i % 2 == 0 ? SR_OBJECT_ARCHIVE : SR_OBJECT_MANIFEST,
+                                        .sequence = full->sequence,
+                                        .revision = full->revision};
+        struct sr_err earlier = renewal->failure;
+        /* It may just have expired. If it is lost, the survey reports that. */
+        if (!renew_backup_object(renewal, &parts) && renewal->failure.status == SR_NOT_FOUND) {
+            renewal->failure = earlier;
+        }
+    }
+}
+
 /* The needed objects in one block of incremental backups. */
 struct block {
     const Strongroom__BackupEntry *base;
@@ -263,6 +283,7 @@ static void renew_backups(struct renewal *renewal)
     for (unsigned copy = 0; copy < sr_announcement_copies(&generation); copy++) {
         (void)renew_object(renewal, sr_announcement_name(&generation, copy, name));
     }
+    renew_inherited(renewal);
     renew_segments(renewal);
 }
 

@@ -6,9 +6,10 @@
  *
  *   for backup.subject_keys.lock   the current head of the subject keys, and its pages
  *   for object_lock_days           this cluster's announcement, the full backups that the retention
- *                                  keeps, the incremental ones since the newest tested one, and the
- *                                  audit entries that were moved to the target, most of which get
- *                                  a longer lock (protection/segment_locks.h)
+ *                                  keeps, including inherited ones, the incremental ones since the
+ *                                  newest tested one, and the audit entries that were moved to the
+ *                                  target, most of which get a longer lock
+ *                                  (protection/segment_locks.h)
  *
  * An object that is no longer needed is not renewed, and is deleted when its lock expires. The
  * catalog records until when each of the two sets is locked. Private to node/backup.

@@ -11,6 +11,7 @@
 #include "base/check.h"
 #include "storage/mvcc/dedup/request_record.h"
 #include "storage/mvcc/lmdb/record.h"
+#include "storage/state/backup/protection.h"
 #include "storage/state/system_records.h"
 
 #define MAGIC       "SRIMAGE\n"
@@ -35,7 +36,8 @@
      (size_t)SR_PENDING_ACTIONS_MAX * SR_REVOKED_PER_COMMAND_MAX * 8 +                             \
      (size_t)SR_REVOKED_MAX * 8 + (size_t)SR_ERASURES_LISTED_MAX * 4 * SR_ERASURE_TEXT_BYTES_MAX + \
      (size_t)SR_KEY_COPIES_MAX * (SR_ERASURE_TEXT_BYTES_MAX + 128) +                               \
-     (size_t)SR_BACKUP_ENTRIES_MAX * (512 + SR_BACKUP_REASON_BYTES_MAX) + (size_t)256 * 1024)
+     SR_BACKUP_TARGETS_MAX * (SR_KEPT_FULL_MAX + SR_KEPT_RANGES_MAX) * 48 +                        \
+     (size_t)SR_BACKUP_ENTRIES_MAX * (320 + SR_BACKUP_REASON_BYTES_MAX) + (size_t)256 * 1024)
 
 _Static_assert(SYSTEM_RECORDS_BYTES_MAX < SR_SNAPSHOT_CHUNK_BYTES_MAX, "the header is one chunk");
 _Static_assert(SR_BATCH_BYTES_MAX <= SR_SNAPSHOT_CHUNK_BYTES_MAX, "a chunk holds any version");

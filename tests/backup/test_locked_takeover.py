@@ -2,6 +2,7 @@
 """Tests takeovers from a bucket with object lock, in which an attacker with the cluster's credentials has deleted objects."""
 
 import contextlib
+import datetime
 import shutil
 
 import pytest
@@ -11,10 +12,12 @@ from harness.backup.access import back_up_changes, run, users
 from harness.backup.ceph import ACCESS_KEY, REGION, SECRET_KEY
 from harness.backup.fleet import Fleet
 from harness.backup.proxy import Faults, error
+from harness.backup.remainders import superseded
 from harness.backup.site import Site
 from harness.backup.takeover import UNREADABLE_BACKUPS, accept_losses, digest_of, losses
 from harness.backup.witnesses import unwitnessed
 from harness.cluster import wait_for
+from harness.erasure.cluster import PATTERN
 
 HIDDEN = "behind delete markers"
 
@@ -204,3 +207,29 @@ def test_a_promotion_reads_hidden_backups(locked, bucket, tmp_path):
         )
         failover.promote(cluster)
         assert users(cluster) == []
+
+
+def test_the_locks_of_inherited_backups_are_renewed(fleet, bucket):
+    [node] = fleet.cluster.nodes
+    old = node.stored_cluster_id()
+    fleet.cluster.apply_policy({"erasure.subjects": [PATTERN]})
+    fleet.cluster.put("person/1/a", "record")
+    fleet.cluster.strongroom("backup", "create")
+    fleet.destroy()
+    assert restore(fleet).returncode == 0
+    fleet.cluster.start()
+    fleet.cluster.strongroom("backup", "create")
+    # The survey tries to delete the subject keys only after it has listed the backups in the catalog.
+    wait_for(lambda: "locked until" in superseded(fleet.cluster, old).get("error", ""), "the survey")
+    newest = sorted(key for key in bucket.keys(f"{old}/full/") if key.endswith((".sra", ".srm")))[-2:]
+    limit = (datetime.datetime.now(datetime.timezone.utc) + datetime.timedelta(days=2)).isoformat()
+
+    def locked_until(key):
+        return bucket.client.call("HEAD", f"/{bucket.name}/{key}").headers["x-amz-object-lock-retain-until-date"]
+
+    assert len(newest) == 2 and max(map(locked_until, newest)) < limit
+    # A longer period makes a renewal due at once.
+    node.backup["targets"][0]["object_lock_days"] = 3
+    node.write_config()
+    fleet.cluster.apply_policy()
+    wait_for(lambda: min(map(locked_until, newest)) > limit, "the renewal")

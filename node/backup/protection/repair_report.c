@@ -26,26 +26,20 @@ bool sr_target_repair_report_is_due(const struct sr_backup_context *context,
            chain->repaired_ms >= now_ms + interval_ms;
 }
 
-bool sr_target_record_lost_object(const struct sr_backup_context *context,
-                                  const struct sr_config_target *config, const char *name)
+void sr_target_repair_report(const struct sr_backup_context *context,
+                             const struct sr_config_target *config, const char *name)
 {
+    sr_log(SR_LOG_ERROR, "backup", "an object is missing or corrupt at a target; storing it again",
+           "target=%s object=%s hint=\"find out what changes objects there\"", config->name, name);
     if (sr_store_feature_level(context->store) < SR_LEVEL_PROTECTED_KEYS ||
         !sr_target_repair_report_is_due(context, config)) {
-        return true;
+        return;
     }
     Strongroom__BackupRepair repair = STRONGROOM__BACKUP_REPAIR__INIT;
     repair.target = config->name;
     repair.now_ms = sr_clock_wall_ms();
     repair.object = sr_unconst(name);
     Strongroom__BackupChange change = SR_BACKUP_CHANGE(REPAIR, repair, &repair);
-    return context->env.change(context->env.arg, &change) == SR_API_NONE;
-}
-
-void sr_target_repair_report(const struct sr_backup_context *context,
-                             const struct sr_config_target *config, const char *name)
-{
-    sr_log(SR_LOG_ERROR, "backup", "an object is missing or corrupt at a target; storing it again",
-           "target=%s object=%s hint=\"find out what changes objects there\"", config->name, name);
-    /* The repair must not wait for a quorum. */
-    (void)sr_target_record_lost_object(context, config, name);
+    /* The repair must not wait for a quorum, so a failure is ignored. */
+    (void)context->env.change(context->env.arg, &change);
 }

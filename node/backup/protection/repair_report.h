@@ -14,11 +14,6 @@
  * would otherwise add a log entry at each attempt. */
 bool sr_target_repair_report_is_due(const struct sr_backup_context *context,
                                     const struct sr_config_target *config);
-/* Records in the catalog that the object @name was missing, if that is due and the feature level
- * allows it. This also serves for an object that cannot be stored again (decision 0499). Blocks.
- * Returns false if the proposal has failed. */
-bool sr_target_record_lost_object(const struct sr_backup_context *context,
-                                  const struct sr_config_target *config, const char *name);
 /* Logs the repair of the object @name, and records it in the catalog if that is due. Blocks until
  * the proposal is applied or has failed. Without a quorum, or at feature level 1, only the log has
  * it. */

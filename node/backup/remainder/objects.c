@@ -28,6 +28,7 @@
 #include "storage/backup/manifest.h"
 #include "storage/backup/restore/original.h"
 #include "storage/backup/subject_keys.h"
+#include "storage/state/backup/protection.h"
 
 /* The callback of a listing must not call the target, so names are collected first, and deleted
  * afterward. A full batch is followed by another listing. */
@@ -48,7 +49,6 @@ void sr_superseded_init(struct sr_superseded *superseded, char *target, uint64_t
 void sr_superseded_close(struct sr_superseded *superseded)
 {
     sr_buf_close(&superseded->full);
-    sr_buf_close(&superseded->full_manifests);
 }
 
 /* ---- Listing ---- */
@@ -91,9 +91,6 @@ static int add_to_listing(void *arg, const struct sr_target_object *object, stru
     if (parts.type == SR_OBJECT_MANIFEST) {
         sr_manifest_names_add(listing->names, &parts);
         entry->revision = parts.revision > entry->revision ? parts.revision : entry->revision;
-        if (object->size > 0) {
-            add_full(&superseded->full_manifests, &parts, object);
-        }
         return SR_OK;
     }
     /* Backups are counted by their archives, so one whose deletion was interrupted after the
@@ -125,7 +122,6 @@ int sr_superseded_list(const struct sr_survey_task *task, const Strongroom__Back
     (void)snprintf(prefix, sizeof(prefix), "%016" PRIx64 "/", entry->cluster_id);
     /* A survey lists a cluster again after deleting, and must not count its backups twice. */
     sr_buf_clear(&superseded->full);
-    sr_buf_clear(&superseded->full_manifests);
     superseded->incrementals = entry->backups = entry->n_newest = 0;
     entry->revision = 0;
     /* The time stays after the last backup has expired, to show that there were some. The survey
@@ -186,13 +182,69 @@ int sr_superseded_delete_keys(const struct sr_survey_task *task, uint64_t cluste
                                            sr_rfc3339_text(*ret_until_ms, until));
 }
 
+/* ---- Retention ---- */
+
+/* The earliest plausible time, so that a jump of the wall clock expires nothing. */
+static uint64_t earliest_now_ms(void)
+{
+    return sr_checked_clock(sr_clock_wall_ms()).earliest_ms;
+}
+
+/* The retention rules decide on one list, in which this cluster's backups follow the superseded
+ * ones. Otherwise the rules would keep the newest superseded backup forever. */
+struct sr_expiry sr_expiry_of(const struct sr_survey_task *task,
+                              const Strongroom__BackupCatalog *catalog,
+                              const struct sr_superseded *superseded)
+{
+    const struct sr_config_backup *config = task->context->config;
+    uint64_t now_ms = earliest_now_ms();
+    uint64_t window_ms = config->retention.incremental_days * SR_DAY_MS;
+    size_t theirs = superseded->full.size / sizeof(struct sr_retained);
+    size_t count = theirs;
+    struct sr_retained *list = sr_calloc(theirs + catalog->n_entry + 1, sizeof(*list));
+    if (theirs > 0) {
+        memcpy(list, superseded->full.data, superseded->full.size);
+    }
+    for (size_t i = 0; i < catalog->n_entry; i++) {
+        if (strcmp(catalog->entry[i]->target, task->config->name) == 0) {
+            list[count++] = sr_retained_of(catalog->entry[i]);
+        }
+    }
+    (void)sr_retention_decide(config, list, count, now_ms);
+    /* Without a tested backup, the bound is the first in the list. If that were an expired one,
+     * it and its incremental backups would keep each other forever. */
+    size_t expired = 0;
+    while (expired < count && !list[expired].keep) {
+        expired++;
+    }
+    return (struct sr_expiry){.full = list,
+                              .full_count = theirs,
+                              .before_revision = sr_retention_incremental_bound(
+                                  config, list + expired, count - expired, now_ms),
+                              .before_ms = now_ms > window_ms ? now_ms - window_ms : 0};
+}
+
+void sr_expiry_close(struct sr_expiry *expiry)
+{
+    sr_free(SR_TAKE(expiry->full));
+}
+
+/* Age alone is not enough, because a restore to a recent time needs all incremental backups since
+ * the full one before it. */
+bool sr_expiry_includes(const struct sr_expiry *expiry, const struct sr_object_parts *parts,
+                        const struct sr_target_object *object)
+{
+    return parts->revision < expiry->before_revision && object->modified_ms < expiry->before_ms;
+}
+
 /* ---- Backups ---- */
 
 struct deletion {
     const struct sr_survey_task *task;
     uint64_t cluster_id;
     uint64_t now_ms;
-    int64_t incremental_before; /* incremental backups with lower revisions are not needed */
+    const struct sr_expiry *expiry;
+    const Strongroom__KeptBackups *kept;
     struct sr_object_parts batch[BATCH_MAX];
     size_t count;
 };
@@ -242,36 +294,18 @@ static bool is_newest(const Strongroom__SupersededBackups *entry,
            entry->newest[0]->sequence == parts->sequence;
 }
 
-/* Deletes the expired full backups, and sets deletion->incremental_before. The retention rules
- * decide on one list, in which this cluster's backups follow the superseded ones. Otherwise the
- * rules would keep the newest superseded backup forever. */
-static int delete_full_backups(struct deletion *deletion, const Strongroom__BackupCatalog *catalog,
-                               const struct sr_superseded *superseded, struct sr_err *err)
+static bool is_kept(const struct deletion *deletion, const struct sr_object_parts *parts)
 {
-    const struct sr_config_backup *config = deletion->task->context->config;
-    size_t theirs = superseded->full.size / sizeof(struct sr_retained);
-    size_t count = theirs;
-    SR_AUTO_PTR(sr_free)
-    struct sr_retained *list = sr_calloc(theirs + catalog->n_entry + 1, sizeof(*list));
-    if (theirs > 0) {
-        memcpy(list, superseded->full.data, superseded->full.size);
-    }
-    for (size_t i = 0; i < catalog->n_entry; i++) {
-        if (strcmp(catalog->entry[i]->target, deletion->task->config->name) == 0) {
-            list[count++] = sr_retained_of(catalog->entry[i]);
-        }
-    }
-    (void)sr_retention_decide(config, list, count, deletion->now_ms);
-    /* Without a tested backup, the bound is the first in the list. If that were an expired one,
-     * it and its incremental backups would keep each other forever. */
-    size_t expired = 0;
-    while (expired < count && !list[expired].keep) {
-        expired++;
-    }
-    deletion->incremental_before =
-        sr_retention_incremental_bound(config, list + expired, count - expired, deletion->now_ms);
+    return sr_kept_includes(deletion->kept, deletion->cluster_id, parts->kind, parts->sequence,
+                            parts->revision);
+}
+
+static int delete_full_backups(struct deletion *deletion, const struct sr_superseded *superseded,
+                               struct sr_err *err)
+{
+    const struct sr_retained *list = deletion->expiry->full;
     bool has_others = superseded->incrementals > 0; /* as of the listing */
-    for (size_t i = 0; i < theirs; i++) {
+    for (size_t i = 0; i < deletion->expiry->full_count; i++) {
         struct sr_object_parts parts = {.cluster_id = deletion->cluster_id,
                                         .kind = SR_ARCHIVE_FULL,
                                         .sequence = list[i].sequence,
@@ -279,7 +313,8 @@ static int delete_full_backups(struct deletion *deletion, const Strongroom__Back
         /* The newest stays while any other backup does, even if that is only locked. The
          * incremental backups were counted before their deletion, so it takes a later survey to
          * delete the last full one. */
-        bool stays = list[i].keep || (has_others && is_newest(&superseded->entry, &parts));
+        bool stays = list[i].keep || is_kept(deletion, &parts) ||
+                     (has_others && is_newest(&superseded->entry, &parts));
         int status = stays ? SR_EXISTS : delete_backup(deletion, &parts, err);
         SR_TRY(status == SR_EXISTS ? SR_OK : status);
         has_others = has_others || status == SR_EXISTS;
@@ -292,17 +327,12 @@ static int delete_full_backups(struct deletion *deletion, const Strongroom__Back
 static int add_to_batch(void *arg, const struct sr_target_object *object, struct sr_err *err)
 {
     struct deletion *deletion = arg;
-    uint64_t days = deletion->task->context->config->retention.incremental_days;
     struct sr_object_parts parts;
     (void)err;
     if (!sr_object_parse(object->name, &parts) || parts.type != SR_OBJECT_ARCHIVE) {
         return SR_OK;
     }
-    /* Age alone is not enough, because a restore to a recent time needs all incremental backups
-     * since the full one before it. */
-    bool is_expired = parts.revision < deletion->incremental_before &&
-                      object->modified_ms + days * SR_DAY_MS < deletion->now_ms;
-    if (!is_expired) {
+    if (!sr_expiry_includes(deletion->expiry, &parts, object) || is_kept(deletion, &parts)) {
         return SR_LIMIT;
     }
     deletion->batch[deletion->count++] = parts;
@@ -356,13 +386,15 @@ int sr_superseded_expire(const struct sr_survey_task *task,
                          const Strongroom__BackupCatalog *catalog,
                          const struct sr_superseded *superseded, struct sr_err *err)
 {
-    /* The earliest plausible time is used, so that a jump of the wall clock expires nothing. */
+    /* @catalog is from before this survey has taken the expired backups off the list. */
+    SR_SHARED const Strongroom__BackupCatalog *current = sr_store_catalog(task->context->store);
+    SR_AUTO(sr_expiry_close) struct sr_expiry expiry = sr_expiry_of(task, catalog, superseded);
     struct deletion deletion = {.task = task,
                                 .cluster_id = superseded->entry.cluster_id,
-                                .now_ms = sr_checked_clock(sr_clock_wall_ms()).earliest_ms};
-    /* The full backups come first, because those that stay determine which incremental ones are
-     * needed. */
-    SR_TRY(delete_full_backups(&deletion, catalog, superseded, err));
+                                .now_ms = earliest_now_ms(),
+                                .expiry = &expiry,
+                                .kept = sr_backup_kept(current, task->config->name)};
+    SR_TRY(delete_full_backups(&deletion, superseded, err));
     SR_TRY(delete_incrementals(&deletion, SR_ARCHIVE_CONSOLIDATED, err));
     SR_TRY(delete_incrementals(&deletion, SR_ARCHIVE_INCREMENTAL, err));
     return delete_segments(task, catalog, deletion.cluster_id, err);

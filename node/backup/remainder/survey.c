@@ -31,6 +31,7 @@
 #include "proto/message.h"
 #include "storage/backup/subject_keys.h"
 #include "storage/backup/takeover/delete_markers.h"
+#include "storage/state/backup/protection.h"
 #include "storage/target/deletion_check.h"
 
 #define MS_NS UINT64_C(1000000)
@@ -61,8 +62,6 @@ void sr_survey_close(struct sr_survey_task *task)
     sr_target_close(task->target);
     sr_target_close(task->separate_target);
     task->target = task->separate_target = NULL;
-    sr_buf_close(&task->expected);
-    task->expected = (struct sr_buf){0};
 }
 
 /* ---- Finding the clusters ---- */
@@ -81,8 +80,10 @@ struct survey {
     bool is_checked;
     struct sr_err rejection; /* the result of that */
     /* The next survey is due soon: subject keys are left that should be deleted, for which erasures
-     * wait, or the loss of a backup must be confirmed. */
+     * wait, or another member has changed the list of inherited backups. */
     bool must_retry;
+    /* The catalog lists the inherited backups as this survey has found them (kept.c). */
+    bool is_kept_current;
     /* Only for has_late_keys, which runs too often to list a week of soft-deleted copies. */
     bool skips_soft_deleted;
     /* Why soft-deleted copies could not be listed. No keys count as gone then. */
@@ -223,6 +224,13 @@ static int find_clusters(struct survey *survey, struct sr_err *err)
     }
     for (size_t i = 0; i < catalog->n_unchecked_ends; i++) {
         (void)add_cluster(survey, catalog->unchecked_ends[i]->cluster_id);
+    }
+    const Strongroom__KeptBackups *kept = sr_backup_kept(catalog, task->config->name);
+    for (size_t i = 0; i < kept->n_full; i++) {
+        (void)add_cluster(survey, kept->full[i]->cluster_id);
+    }
+    for (size_t i = 0; i < kept->n_ranges; i++) {
+        (void)add_cluster(survey, kept->ranges[i]->cluster_id);
     }
     /* An omitted cluster may have a remainder, so nothing may be deleted or reported. */
     if (survey->has_omitted) {
@@ -422,6 +430,9 @@ static int delete_inherited(struct survey *survey, struct sr_superseded *cluster
     if (cluster->has_removable_keys) {
         SR_TRY(delete_keys(survey, cluster, err));
     }
+    if (!survey->is_kept_current) {
+        return SR_OK;
+    }
     SR_TRY(sr_superseded_expire(task, survey->catalog, cluster, err));
     /* Backups may have expired, and the report must show what is left. */
     return cluster->entry.backups > 0 ? sr_superseded_list(task, survey->catalog, cluster, err)
@@ -530,13 +541,15 @@ static int run_survey(struct survey *survey, struct sr_err *err)
         SR_TRY(sr_superseded_list(task, survey->catalog, survey->clusters[i], err));
     }
     SR_TRY(check_ends(survey, err)); /* before any backup expires */
+    SR_TRY(sr_survey_update_kept(task, survey->catalog, survey->clusters, survey->count,
+                                 &survey->is_kept_current, err));
+    survey->must_retry = !survey->is_kept_current;
     for (size_t i = 0; i < survey->count; i++) {
         SR_TRY(review(survey, survey->clusters[i], err));
     }
     /* If the disk has gone meanwhile, the listings were empty, and would show no remainder. This
      * call fails for a target that has lost everything. */
     SR_TRY(sr_backup_list_announced(task->context, task->config, task->target, &announced, err));
-    survey->must_retry |= sr_survey_check_losses(survey->task, survey->clusters, survey->count);
     return report(survey, err);
 }
 

@@ -13,7 +13,7 @@
  *   objects.c    lists and deletes the objects of one cluster
  *   newest.c     finds the manifests that stand for all of its backups
  *   end_check.c  finds out whether its last backups are missing
- *   loss_check.c notices inherited backups that disappear before they have expired
+ *   kept.c       lists the inherited backups in the catalog, and notices those that disappear
  *
  * It has a thread of its own, so that neither a backup nor a proposal without a quorum delays it.
  * All voters that have a leader do this independently, because each step can be repeated. Private
@@ -23,6 +23,7 @@
 #define SR_NODE_BACKUP_REMAINDER_SURVEY_H
 
 #include "node/backup/context.h"
+#include "node/backup/retention.h"
 #include "node/backup/takeover/announcer.h"
 #include "storage/backup/manifest.h"
 #include "storage/backup/subject_keys.h"
@@ -59,7 +60,6 @@ struct sr_survey_task {
     } inputs;
     /* The last survey has failed, so a further failure is not logged. */
     bool has_failed;
-    struct sr_buf expected; /* the backups that the next survey should find (loss_check.c) */
 };
 
 /* Opens the target of @announcer without connecting. Errors are those of sr_target_open. Always
@@ -86,7 +86,6 @@ struct sr_superseded {
     /* The full backups, as struct sr_retained in order of sequence. The retention rules decide on
      * the whole list. */
     struct sr_buf full;
-    struct sr_buf full_manifests; /* likewise, from their manifests; empty ones are omitted */
     /* While any incremental backup is left, the newest full one is kept, because its digest shows
      * that the backups are inherited. */
     uint64_t incrementals;
@@ -117,11 +116,30 @@ int sr_superseded_list(const struct sr_survey_task *task, const Strongroom__Back
  * some are locked, the last of them until @ret_until_ms. */
 int sr_superseded_delete_keys(const struct sr_survey_task *task, uint64_t cluster_id,
                               uint64_t *ret_until_ms, struct sr_err *err);
-/* Likewise: deletes its expired backups, unless they are locked, and its expired audit segments.
- * @superseded is not updated, so list it again before reporting it. */
+/* Likewise: deletes its expired backups, unless they are locked or the current catalog still lists
+ * them, and its expired audit segments. @superseded is not updated, so list it again before
+ * reporting it. */
 int sr_superseded_expire(const struct sr_survey_task *task,
                          const Strongroom__BackupCatalog *catalog,
                          const struct sr_superseded *superseded, struct sr_err *err);
+
+/* What the retention rules decide about the backups of one inherited cluster. */
+struct sr_expiry {
+    struct sr_retained *full; /* starts with those of sr_superseded.full, in that order; owned */
+    size_t full_count;        /* their number */
+    /* An incremental or consolidated backup has expired if it is before both. */
+    int64_t before_revision;
+    uint64_t before_ms;
+};
+
+/* Does no I/O. Close the result. */
+struct sr_expiry sr_expiry_of(const struct sr_survey_task *task,
+                              const Strongroom__BackupCatalog *catalog,
+                              const struct sr_superseded *superseded);
+void sr_expiry_close(struct sr_expiry *expiry);
+/* Whether the incremental or consolidated archive @object, whose name has @parts, has expired. */
+bool sr_expiry_includes(const struct sr_expiry *expiry, const struct sr_object_parts *parts,
+                        const struct sr_target_object *object);
 
 /* ---- end_check.c ---- */
 
@@ -132,13 +150,16 @@ int sr_superseded_check_end(const struct sr_survey_task *task,
                             const Strongroom__UncheckedEnd *end, bool *ret_is_missing,
                             struct sr_err *err);
 
-/* ---- loss_check.c ---- */
+/* ---- kept.c ---- */
 
-/* Compares the complete listings of the @count @clusters with those of the last call, and reports
- * inherited full backups that are lost. Returns true if a loss is suspected or is not recorded yet,
- * so that the next survey should follow soon. Blocks for the proposal. */
-bool sr_survey_check_losses(struct sr_survey_task *task, struct sr_superseded *const *clusters,
-                            size_t count);
+/* Compares the target with the inherited backups that @catalog lists there, and proposes the next
+ * list, with any loss. @catalog must be from before the listings of the @count @clusters. Sets
+ * @ret_is_current to false if the proposal has failed, and no backup may then be deleted. Fails
+ * with the target's error. */
+int sr_survey_update_kept(const struct sr_survey_task *task,
+                          const Strongroom__BackupCatalog *catalog,
+                          struct sr_superseded *const *clusters, size_t count, bool *ret_is_current,
+                          struct sr_err *err);
 
 /* ---- newest.c ---- */
 

@@ -219,6 +219,8 @@ static enum sr_api_error execute(const Strongroom__BackupCatalog *catalog,
         return sr_backup_record_repair(catalog, command->repair, ret_packed);
     case STRONGROOM__BACKUP_CHANGE__CHANGE_UNSHARED:
         return sr_backup_record_unshared(catalog, command->unshared, ret_packed);
+    case STRONGROOM__BACKUP_CHANGE__CHANGE_KEEP:
+        return sr_backup_record_kept(catalog, command->keep, ret_packed);
     default:
         return sr_backup_execute(catalog, command, ret_packed);
     }

@@ -16,6 +16,7 @@
 #include "storage/state/backup/backup_command.h"
 #include "storage/state/backup/backups.h"
 #include "storage/state/backup/predecessor.h"
+#include "storage/state/backup/protection.h"
 #include "storage/state/backup/series.h"
 #include "storage/state/backup/used_targets.h"
 
@@ -36,7 +37,10 @@ static bool chains_are_valid(const Strongroom__BackupCatalog *catalog)
         }
     }
     for (size_t i = 0; i < catalog->n_chain; i++) {
-        if (!sr_series_is_valid(catalog->chain[i]->series)) {
+        const Strongroom__KeptBackups *kept = catalog->chain[i]->kept;
+        if (!sr_series_is_valid(catalog->chain[i]->series) ||
+            (kept != NULL &&
+             (kept->n_full > SR_KEPT_FULL_MAX || kept->n_ranges > SR_KEPT_RANGES_MAX))) {
             return false;
         }
     }

@@ -128,6 +128,56 @@ enum sr_api_error sr_backup_record_unshared(const Strongroom__BackupCatalog *cat
     return SR_API_NONE;
 }
 
+enum sr_api_error sr_backup_record_kept(const Strongroom__BackupCatalog *catalog,
+                                        const Strongroom__BackupKeep *keep,
+                                        struct sr_buf *ret_packed)
+{
+    struct edit edit;
+    if (keep->kept == NULL || keep->kept->n_full > SR_KEPT_FULL_MAX ||
+        keep->kept->n_ranges > SR_KEPT_RANGES_MAX || keep->now_ms == 0 ||
+        strlen(keep->lost_object) > SR_BACKUP_REASON_BYTES_MAX) {
+        return SR_API_BACKUP_INVALID;
+    }
+    /* After a later version, another member may have deleted what this one has found missing. */
+    if (!edit_chain(&edit, catalog, keep->target) ||
+        keep->kept->version != sr_backup_kept(catalog, keep->target)->version + 1) {
+        return SR_API_BACKUP_NOT_FOUND;
+    }
+    edit.chain.kept = keep->kept;
+    /* The same entry drops a lost backup and raises the alert, so no crash can separate them. */
+    if (keep->lost_object[0] != 0) {
+        edit.chain.repaired_ms = keep->now_ms;
+        edit.chain.repaired_object = keep->lost_object;
+    }
+    sr_message_append(ret_packed, &edit.catalog.base);
+    return SR_API_NONE;
+}
+
+const Strongroom__KeptBackups *sr_backup_kept(const Strongroom__BackupCatalog *catalog,
+                                              const char *target)
+{
+    static const Strongroom__KeptBackups none = STRONGROOM__KEPT_BACKUPS__INIT;
+    const Strongroom__BackupChain *chain = sr_backup_chain(catalog, target, SR_ARCHIVE_FULL);
+    return chain != NULL && chain->kept != NULL ? chain->kept : &none;
+}
+
+bool sr_kept_includes(const Strongroom__KeptBackups *kept, uint64_t cluster_id, uint32_t kind,
+                      uint64_t sequence, int64_t revision)
+{
+    bool is_found = false;
+    for (size_t i = 0; kind == SR_ARCHIVE_FULL && i < kept->n_full; i++) {
+        const Strongroom__KeptFullBackup *full = kept->full[i];
+        is_found |= full->cluster_id == cluster_id && full->sequence == sequence &&
+                    full->revision == revision;
+    }
+    for (size_t i = 0; i < kept->n_ranges; i++) {
+        const Strongroom__KeptRange *range = kept->ranges[i];
+        is_found |= range->cluster_id == cluster_id && range->kind == kind &&
+                    sequence >= range->first_sequence && sequence <= range->last_sequence;
+    }
+    return is_found;
+}
+
 uint64_t sr_backup_protected_until(const Strongroom__BackupChain *chain)
 {
     if (chain == NULL) {

@@ -1,8 +1,9 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
  * Records in the backup catalog how well each target is protected: until when its objects are
- * locked (decision 0373), when an object there was last repaired (decision 0374), and whether
- * the members see different objects there (decision 0384). Pure functions.
+ * locked (decision 0373), when an object there was last repaired (decision 0374), whether the
+ * members see different objects there (decision 0384), and which inherited backups it must have
+ * (decision 0499). Pure functions.
  */
 #ifndef SR_STORAGE_STATE_BACKUP_PROTECTION_H
 #define SR_STORAGE_STATE_BACKUP_PROTECTION_H
@@ -10,6 +11,11 @@
 #include "base/buf.h"
 #include "proto/api_error.h"
 #include "proto/backup.pb-c.h"
+#include "proto/limits.h"
+
+/* The most entries of one KeptBackups. A range is for one of two kinds of one cluster. */
+#define SR_KEPT_FULL_MAX   ((size_t)SR_BACKUP_ENTRIES_MAX / 4)
+#define SR_KEPT_RANGES_MAX ((size_t)SR_SUPERSEDED_MAX)
 
 /* Locks are renewed when this part of their period has passed, so the rest is always left. */
 #define SR_LOCK_RENEWALS_PER_PERIOD 8
@@ -46,6 +52,17 @@ enum sr_api_error sr_backup_record_repair(const Strongroom__BackupCatalog *catal
 enum sr_api_error sr_backup_record_unshared(const Strongroom__BackupCatalog *catalog,
                                             const Strongroom__BackupUnshared *report,
                                             struct sr_buf *ret_packed);
+/* Likewise. SR_API_BACKUP_NOT_FOUND also if the version that it replaces is not the current one. */
+enum sr_api_error sr_backup_record_kept(const Strongroom__BackupCatalog *catalog,
+                                        const Strongroom__BackupKeep *keep,
+                                        struct sr_buf *ret_packed);
+
+/* Returns the inherited backups that @target must have, which may be none. Points into @catalog. */
+const Strongroom__KeptBackups *sr_backup_kept(const Strongroom__BackupCatalog *catalog,
+                                              const char *target);
+/* Whether @kept has that backup. */
+bool sr_kept_includes(const Strongroom__KeptBackups *kept, uint64_t cluster_id, uint32_t kind,
+                      uint64_t sequence, int64_t revision);
 
 /* Returns until when no holder of the nodes' credentials can destroy the newest state in the full
  * @chain, subject keys included, in milliseconds since 1970. 0: that is not known. Accepts NULL. */

@@ -9,6 +9,7 @@ from harness.backup.remainders import superseded, wait_inherited
 from harness.backup.site import Site
 from harness.cluster import wait_for
 from harness.command import cli_json
+from harness.erasure.cluster import PATTERN
 
 LOST = "inherited backup is missing from the target"
 FINDING = ("target_repaired", "far")
@@ -22,27 +23,45 @@ def site(tmp_path):
 
 
 def inherit(site):
-    """Returns a restored cluster that has surveyed the two full backups of its parent, and the parent's ID."""
+    """Returns a restored cluster that has surveyed the backups of its parent, and the parent's ID. The parent has two full
+    backups, and incremental ones before and after the second. The deletion of its subject keys shows that the survey has listed its
+    backups in the catalog."""
+    site.first.subjects = [PATTERN]
     site.run()
-    site.cluster.put("bed/8", "free")
+    site.cluster.put("person/1/a", "record")
+    for bed in range(8, 11):
+        site.cluster.put(f"bed/{bed}", "free")
+        site.back_up(site.cluster)
     site.cluster.strongroom("backup", "create")
+    site.cluster.put("bed/11", "free")
+    site.back_up(site.cluster)
     site.first.kill()
     new, old = site.restored(), site.first.stored_cluster_id()
     wait_inherited(new, old)
     return new, old
 
 
-@pytest.mark.parametrize("objects", ["*", "*.srm"])
-def test_the_deletion_of_inherited_backups_is_reported(site, objects):
+@pytest.mark.parametrize(
+    ("kind", "pattern", "chosen"),
+    [
+        ("full", "*", slice(None)),
+        ("full", "*.srm", slice(None)),
+        ("incremental", "*.sr?", slice(None)),
+        ("incremental", "*.sra", slice(1, 2)),
+    ],
+    ids=["full", "manifests", "incremental", "one archive"],
+)
+def test_inherited_backups_that_are_deleted_while_the_cluster_is_down_are_reported(site, kind, pattern, chosen):
     """Decision 0499."""
     new, old = inherit(site)
     assert FINDING not in new.findings()
-    for path in (site.target / old / "full").glob(objects):
+    new.nodes[0].kill()
+    for path in sorted((site.target / old / kind).rglob(pattern))[chosen]:
         path.unlink()
-    new.strongroom("backup", "create")  # makes a survey due
+    new.start()
     wait_for(lambda: FINDING in new.findings(), "the finding")
-    assert LOST in new.nodes[0].log()
-    assert f"last found missing or corrupt: {old}/full/" in new.strongroom("backup", "status", check=False).stdout
+    wait_for(lambda: LOST in new.nodes[0].log(), "the log message")
+    assert f"last found missing or corrupt: {old}/{kind}/" in new.strongroom("backup", "status", check=False).stdout
 
 
 def test_the_expiry_of_inherited_backups_is_no_loss(site):
@@ -56,7 +75,6 @@ def test_the_expiry_of_inherited_backups_is_no_loss(site):
         return superseded(new, old).get("backups", 0) == 0
 
     wait_for(has_expired, "the inherited backups to expire")
-    time.sleep(3)  # a suspected loss would be confirmed after one claim_timeout
     assert FINDING not in new.findings() and LOST not in new.nodes[0].log()
 
 
