@@ -34,8 +34,9 @@ static bool has_inherited_from(const Strongroom__BackupCatalog *catalog, uint64_
     return false;
 }
 
-/* Any writer can store an announcement, so its key counts only if the operator's recovery key or a
- * takeover key of the policy has signed it. */
+/* Any writer can store an announcement, so its key counts only if a takeover key of the running
+ * cluster has signed it. The operator's recovery key does not suffice, because it may be retired.
+ */
 static void add_announced_key(const struct merge_trust *trust,
                               const Strongroom__Generation *generation, struct sr_buf *out)
 {
@@ -44,8 +45,8 @@ static void add_announced_key(const struct merge_trust *trust,
     if (sr_announcement_read(trust->target, generation, &announcement, &ignored) != SR_OK) {
         return;
     }
-    struct sr_trust supplied = {.keys = {trust->key}, .key_count = 1};
-    const uint8_t *signer = sr_trust_announced_signer(&supplied, trust->policy, &announcement);
+    const struct sr_trust none = {0};
+    const uint8_t *signer = sr_trust_announced_signer(&none, trust->policy, &announcement);
     if (signer != NULL) {
         sr_buf_append(out, signer, SR_SIGNING_BYTES);
     }

@@ -14,17 +14,18 @@
  * - the running cluster's signing key;
  * - its earlier ones, but only for a cluster that it has inherited backups from, because removed
  *   members have those keys too;
- * - the key in a generation of this store that the recovery key or a takeover key has signed.
+ * - the key in a generation of this store that a takeover key of the running cluster has signed.
  *
- * No takeover key has signed the first generation, so an honest signer can be missing.
+ * No takeover key has signed the first generation, and the key that has signed another may be
+ * retired by now (decision 0498). So an honest signer can be missing.
  *
  * The caller therefore does not reject other signers, but requires the operator's consent to them.
  */
 #ifndef SR_CLI_ACCESS_MERGE_SIGNERS_H
 #define SR_CLI_ACCESS_MERGE_SIGNERS_H
 
+#include "base/buf.h"
 #include "proto/backup_service.pb-c.h"
-#include "storage/encryption/archive_key.h"
 #include "storage/policy/policy.h"
 #include "storage/target/target.h"
 
@@ -34,8 +35,6 @@ struct merge_trust {
     /* The running cluster's policy, for its takeover keys. One from the backups could be a
      * forger's. */
     const struct sr_policy *policy;
-    /* The operator's recovery key. It counts even if the policy no longer lists it. */
-    const struct sr_recovery_private *key;
     struct sr_target *target; /* has the announcements */
 };
 

@@ -222,6 +222,18 @@ static void read_current_at(struct source *source, struct sr_target *location)
     }
 }
 
+void source_use_keys_of(struct source *source, const Strongroom__Announcement *announcement)
+{
+    source->keys_announcement = announcement;
+    source->subjects.current_id = announcement->generation->cluster_id;
+    source->subjects.lineage = announcement->lineage;
+    source->subjects.current_signer = NULL;
+    if (announcement->lineage->restored != NULL) {
+        sr_fingerprint(announcement->lineage->restored->signing_key.data, source->current_signer);
+        source->subjects.current_signer = source->current_signer;
+    }
+}
+
 /* After a move to another target, the keys are there, and so may be the only announcement of the
  * cluster that has stored them. */
 static void find_current_keys(struct source *source)
@@ -236,13 +248,8 @@ static void find_current_keys(struct source *source)
     for (size_t i = 0; i < source->subjects.peers.count; i++) {
         read_current_at(source, source->peers[i]);
     }
-    current = source->current_at_keys.body != NULL ? source->current_at_keys.body : current;
-    source->subjects.current_id = current->generation->cluster_id;
-    source->subjects.lineage = current->lineage;
-    if (current->lineage->restored != NULL) {
-        sr_fingerprint(current->lineage->restored->signing_key.data, source->current_signer);
-        source->subjects.current_signer = source->current_signer;
-    }
+    source_use_keys_of(source, source->current_at_keys.body != NULL ? source->current_at_keys.body
+                                                                    : current);
 }
 
 int source_open(struct command_context *ctx, struct source *source, size_t count,
@@ -279,6 +286,7 @@ void source_close(struct source *source)
         sr_target_close(source->targets[--source->count]);
     }
     sr_announcement_close(&source->current);
+    sr_announcement_close(&source->trusted);
     sr_announcement_close(&source->current_at_keys);
     sr_target_close(source->subjects.target);
     for (size_t i = 0; i < source->subjects.peers.count; i++) {

@@ -40,8 +40,11 @@ struct source {
     const char *keys_url;             /* of the subject keys; NULL: they are with the backups */
     struct sr_announcement current;   /* without a body if it is unknown */
     struct sr_announcement current_at_keys; /* likewise, the highest where subject keys are */
-    char current_signer[SR_FINGERPRINT_CHARS + 1];  /* for `subjects` */
-    struct sr_target *targets[SOURCE_PARALLEL_MAX]; /* the same target, once per thread */
+    /* Of the last cluster that a restore trusts, if it has had to try that one's subject keys. */
+    struct sr_announcement trusted;
+    const Strongroom__Announcement *keys_announcement; /* one of those three, for `subjects` */
+    char current_signer[SR_FINGERPRINT_CHARS + 1];     /* for `subjects` */
+    struct sr_target *targets[SOURCE_PARALLEL_MAX];    /* the same target, once per thread */
     size_t count;
 };
 
@@ -64,6 +67,9 @@ int source_open_target(struct source *source, struct sr_target **ret, struct sr_
 void source_close(struct source *source);
 /* Returns the current generation at the target, or NULL if it is unknown. */
 const Strongroom__Generation *source_current(const struct source *source);
+/* Makes the cluster of @announcement, which is borrowed, the one whose subject keys replace those
+ * that it has deleted. */
+void source_use_keys_of(struct source *source, const Strongroom__Announcement *announcement);
 /* Copies the cluster ID, the current generation, and the required signer to @options. */
 void source_set_plan_options(const struct source *source, struct sr_restore_options *options);
 

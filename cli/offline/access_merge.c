@@ -208,10 +208,8 @@ static json_t *cluster_json(const char *type, uint64_t cluster_id)
 static int fetch_remainder(struct merge *merge, const struct sr_policy *policy,
                            struct remainder *remainder, struct sr_err *err)
 {
-    struct merge_trust trust = {.status = merge->status,
-                                .policy = policy,
-                                .key = merge->key,
-                                .target = merge->connections[0]};
+    struct merge_trust trust = {
+        .status = merge->status, .policy = policy, .target = merge->connections[0]};
     SR_AUTO(sr_buf_close) struct sr_buf signers = {0};
     SR_TRY(merge_list_signers(&trust, remainder->cluster_id, &signers, err));
     for (size_t at = 0; at < signers.size; at += SR_SIGNING_BYTES) {

@@ -230,8 +230,7 @@ static int plan_takeover(struct recover *recover, const struct sr_recovery_sourc
      * --takeover-key does. */
     SR_TRY(takeover_read_options(takeover, recover->ctx, NULL, &recover->err));
     if (recover->rehearsal_ms != 0) {
-        takeover_rehearse(takeover, recover->config, &parent);
-        return SR_OK;
+        return takeover_rehearse(takeover, recover->config, &parent, &recover->err);
     }
     /* The new cluster has the contents of the backups that this disk has recorded. It also lacks
      * whatever the parent's own takeover has missed, which may be a legal hold, so that flag is

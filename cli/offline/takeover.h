@@ -156,9 +156,9 @@ int takeover_survey(struct takeover *takeover, const struct sr_config *config,
                     const struct sr_destination *dest, const struct takeover_parent *parent,
                     struct sr_err *err);
 /* Instead of that and the plan, for a rehearsal: runs steps 1 and 2, and prints what it could not
- * read. */
-void takeover_rehearse(struct takeover *takeover, const struct sr_config *config,
-                       const struct takeover_parent *parent);
+ * read. SR_REJECTED: the operator must choose between two clusters. */
+int takeover_rehearse(struct takeover *takeover, const struct sr_config *config,
+                      const struct takeover_parent *parent, struct sr_err *err);
 /* The locations of the targets that were readable in step 1, other than the source's backups. They
  * borrow from the takeover. A restore falls back on them if its own archives or subject keys are
  * corrupt. */

@@ -155,7 +155,7 @@ static int review(void *takeover, const struct sr_cluster_read *read, struct sr_
     return SR_OK;
 }
 
-static void read_targets(struct survey *survey)
+static int read_targets(struct survey *survey, struct sr_err *err)
 {
     struct takeover *takeover = survey->takeover;
     const struct takeover_parent *parent = survey->parent;
@@ -191,6 +191,8 @@ static void read_targets(struct survey *survey)
                            markers->text);
         }
     }
+    const struct sr_err *dispute = &takeover->reader.dispute;
+    return dispute->status == SR_OK ? SR_OK : sr_err_set(err, dispute->status, "%s", dispute->text);
 }
 
 /* ---- Results ---- */
@@ -240,8 +242,9 @@ int takeover_survey(struct takeover *takeover, const struct sr_config *config,
                     const struct sr_destination *dest, const struct takeover_parent *parent,
                     struct sr_err *err)
 {
-    read_targets(
-        &(struct survey){.takeover = takeover, .config = config, .parent = parent, .dest = dest});
+    SR_TRY(read_targets(
+        &(struct survey){.takeover = takeover, .config = config, .parent = parent, .dest = dest},
+        err));
     /* The disks can know of a takeover that no reachable target shows. The new one must be above
      * it. */
     takeover->highest_number = parent->superseded_by.number > parent->generation.number
@@ -261,10 +264,11 @@ static void list_rehearsal_loss(void *losses, const struct sr_loss *loss)
     }
 }
 
-void takeover_rehearse(struct takeover *takeover, const struct sr_config *config,
-                       const struct takeover_parent *parent)
+int takeover_rehearse(struct takeover *takeover, const struct sr_config *config,
+                      const struct takeover_parent *parent, struct sr_err *err)
 {
-    read_targets(&(struct survey){.takeover = takeover, .config = config, .parent = parent});
+    SR_TRY(read_targets(&(struct survey){.takeover = takeover, .config = config, .parent = parent},
+                        err));
     sr_takeover_reader_list_losses(&takeover->reader, list_rehearsal_loss, &takeover->losses);
     for (size_t i = 0; i < takeover->reader.target_count; i++) {
         if (!takeover->targets[i].read->is_readable) {
@@ -273,4 +277,5 @@ void takeover_rehearse(struct takeover *takeover, const struct sr_config *config
                            takeover->targets[i].read->err.text);
         }
     }
+    return SR_OK;
 }

@@ -101,13 +101,14 @@ def lose_everything(life):
     with life.application.paused:
         life.application.admit()  # a backup with this write also has the audit entries of all earlier reads
         life.wait_backed_up()
+        cluster = life.cluster_option()
         for machine in life.machines:
             machine.kill()
         for machine in life.machines:
             machine.destroy_disk()
             life.operator.by_hand(f"install {machine.name} again, edit its configuration, and start it", 4)
             configure_for_restore(life, machine, life.machines)
-        life.operator.run(f"backup restore {life.from_target()} --config '{first.config_path}'")
+        life.operator.run(f"backup restore {life.from_target()} {cluster} --config '{first.config_path}'")
         for machine in first, *(other for other in life.machines if other is not first):
             machine.start()
             membership.wait_joined(life, machine)

@@ -67,6 +67,12 @@ class Life:
         keys = " ".join(f"--recovery-key {key}" for key in reversed(self.recovery_keys))
         return f"--from s3://{self.target} --endpoint {storage.ENDPOINT} --region {storage.REGION} {keys}"
 
+    def cluster_option(self):
+        """Returns the option that names the running cluster. Once a recovery key has been retired, a restore does not select one
+        among several by itself (decision 0498)."""
+        [target] = self.operator.json("backup status", check=False)["targets"]
+        return f"--cluster {target['prefix_id']}"
+
     # ---- Waiting ----
 
     def wait(self, condition, what):

@@ -21,7 +21,8 @@ def check_restore(life):
     spare.configure({"name": spare.name})
     disasters.configure_for_restore(life, spare, [spare])
     life.wait_backed_up()
-    life.operator.query(f"backup restore --rehearsal {life.from_target()} --config '{spare.config_path}'")
+    source = f"{life.from_target()} {life.cluster_option()}"
+    life.operator.query(f"backup restore --rehearsal {source} --config '{spare.config_path}'")
     spare.start()
     with life.application.connect(endpoints=[spare.endpoint]) as client:
         life.model.check(client)

@@ -102,17 +102,44 @@ void restore_list_skipped_signer(struct losses *losses, const struct sr_plan *pl
     }
 }
 
-/* Only the keys on the command line and in the local configuration count. The policy in the backups
- * does not, because a forger would have chosen it. */
-static bool is_signed_by_operator(const struct takeover *takeover, const struct source *source,
-                                  const Strongroom__SignedGeneration *restored)
+/* Whether @key is in use according to all other clusters, and @signatures count with it. */
+static bool counts_with(const struct sr_plan *plan, const struct sr_trust_signatures *signatures,
+                        const struct sr_recovery_public *key)
 {
-    for (size_t i = 0; i < source->key_count; i++) {
-        if (sr_generation_is_signed_by(restored, source->keys[i]->public_half.signing_key)) {
-            return true;
+    struct sr_takeover_keys in_use = {0};
+    memcpy(in_use.list[0], key->signing_key, SR_SIGNING_BYTES);
+    for (size_t i = 0; i < plan->common_key_count; i++) {
+        if (memcmp(plan->common_key_ids[i], key->id, SR_KEY_ID_BYTES) == 0) {
+            in_use.count = 1;
         }
     }
-    return sr_trust_is_signed(&takeover->reader.trust, &source->config->policy, restored);
+    return sr_trust_signatures_count(signatures, &in_use);
+}
+
+/* Only the keys on the command line and in the local configuration are tried. The policy in the
+ * backups is not, because a forger would have chosen it. An old backup needs a retired key, and the
+ * configuration may be years old, so neither shows that a key is in use. */
+static bool is_signed_by_operator(const struct takeover *takeover, const struct source *source,
+                                  const struct sr_plan *plan,
+                                  const Strongroom__SignedGeneration *restored)
+{
+    struct sr_trust_signatures signatures =
+        sr_trust_signatures_of(&takeover->reader.trust, restored);
+    const struct sr_policy *policy = &source->config->policy;
+    struct sr_takeover_keys configured = sr_takeover_keys_of(policy);
+    bool counts = signatures.has_named_key;
+    for (size_t i = 0; i < source->key_count; i++) {
+        counts |= counts_with(plan, &signatures, &source->keys[i]->public_half);
+    }
+    for (size_t i = 0; policy->backup != NULL && i < policy->backup->recovery_keys_count; i++) {
+        const char *text = policy->backup->recovery_keys[i];
+        struct sr_recovery_public key;
+        counts |=
+            sr_recovery_public_parse(text, strlen(text), &key, &(struct sr_err){0}) == SR_OK &&
+            sr_takeover_keys_include(&configured, key.signing_key) &&
+            counts_with(plan, &signatures, &key);
+    }
+    return counts;
 }
 
 /* Any writer of the target can announce a cluster as the current one, and store backups for it that
@@ -132,7 +159,7 @@ void restore_list_unsigned_cluster(struct takeover *takeover, const struct sourc
      * one. If its lineage has no restore or recovery, it has no operator's signature to check. */
     const Strongroom__Announcement *current = source->current.body;
     const Strongroom__SignedGeneration *restored = current->lineage->restored;
-    if (restored == NULL || !is_signed_by_operator(takeover, source, restored) ||
+    if (restored == NULL || !is_signed_by_operator(takeover, source, plan, restored) ||
         !sr_plan_descends_from(plan, restored->signing_key.data)) {
         losses_list(&takeover->losses,
                     SR_LOSS(UNSIGNED_CLUSTER, NULL, sr_generation_text(current->generation, text)));

@@ -22,9 +22,14 @@ int restore_check_subject_keys(struct restore *restore)
         (struct sr_archive_keyring){.recovery_private = restore->source.key}, &keys, &restore->err);
     sr_buf_wipe(&keys);
     restore->has_intact_keys = status == SR_OK;
+    /* The keys may be those of a forged cluster, which must not fail the restore. The takeover
+     * searches again when it knows which clusters it trusts. */
+    if (status != SR_OK && !restore->dry_run && subjects.current_id != 0 &&
+        subjects.current_id != restore->plan->cluster_id && !sr_target_is_outage(status)) {
+        return SR_OK;
+    }
     if (status == SR_KEY) {
-        restore_print_error(
-            "the subject keys need a newer recovery key: add it as another --recovery-key");
+        restore_print_error(RESTORE_NEEDS_NEWER_KEY);
     } else if (restore_is_lost(status) && restore->dry_run) {
         restore_print_error(
             "if the subject keys are elsewhere, add that location as another --from");

@@ -18,6 +18,9 @@
  * with the error of that archive. */
 #define RESTORE_EXCLUDED_MAX 64
 
+#define RESTORE_NEEDS_NEWER_KEY                                                                    \
+    "the subject keys need a newer recovery key: add it as another --recovery-key"
+
 struct restore {
     struct source source;
     struct sr_restore_options plan_options;

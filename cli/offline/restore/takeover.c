@@ -117,20 +117,23 @@ static bool read_later_backups(struct restore *restore)
 /* Any writer of the target can announce a generation and store subject keys for it, which show
  * everyone as erased. Those of a promoted cluster need no check: its signer succeeds the old one.
  */
+static bool has_unsigned_keys(const struct restore *restore)
+{
+    const Strongroom__Lineage *lineage = restore->source.subjects.lineage;
+    /* Only the keys of a later restored or recovered cluster are trusted by its announcement. */
+    return restore->keys_head.cluster_id == restore->source.subjects.current_id &&
+           lineage != NULL && lineage->restored != NULL &&
+           sr_generation_is_higher(lineage->restored->generation, &restore->parent.generation) &&
+           !sr_takeover_reader_trusts(&restore->takeover.reader, lineage->restored);
+}
+
 static void check_successor_keys(struct restore *restore, struct losses *losses)
 {
-    const struct takeover_parent *parent = &restore->parent;
-    const Strongroom__Lineage *lineage = restore->source.subjects.lineage;
     char text[SR_GENERATION_TEXT_BYTES];
-    /* Only the keys of a later restored or recovered cluster are trusted by its announcement. */
-    if (restore->keys_head.cluster_id != restore->source.subjects.current_id || lineage == NULL ||
-        lineage->restored == NULL ||
-        !sr_generation_is_higher(lineage->restored->generation, &parent->generation)) {
-        return;
-    }
-    if (!sr_takeover_reader_trusts(&restore->takeover.reader, lineage->restored)) {
-        losses_list(losses, SR_LOSS(UNSIGNED_KEYS, NULL,
-                                    sr_generation_text(lineage->restored->generation, text)));
+    if (has_unsigned_keys(restore)) {
+        const Strongroom__Generation *generation =
+            restore->source.subjects.lineage->restored->generation;
+        losses_list(losses, SR_LOSS(UNSIGNED_KEYS, NULL, sr_generation_text(generation, text)));
     }
 }
 
@@ -209,8 +212,8 @@ static int survey_targets(struct restore *restore)
     restore->takeover.defers_consent = true;
     restore->takeover.has_unverified_policy = restore->source.signed_by == NULL;
     if (restore->rehearsal_ms != 0) {
-        takeover_rehearse(&restore->takeover, restore->config, &restore->parent);
-        return SR_OK;
+        return takeover_rehearse(&restore->takeover, restore->config, &restore->parent,
+                                 &restore->err);
     }
     return takeover_survey(&restore->takeover, restore->config, &restore->destination,
                            &restore->parent, &restore->err);
@@ -268,20 +271,70 @@ int restore_find_later_audit(struct restore *restore, struct sr_later_audit *ret
     return SR_OK;
 }
 
+/* Searches for the subject keys as the build will, and sets restore->keys_head. */
+static int find_keys(struct restore *restore, struct sr_subject_keys_corruption *corruption)
+{
+    SR_AUTO(sr_buf_wipe) struct sr_buf keys = {0};
+    struct sr_subject_source subjects = restore_subject_source(restore);
+    restore->keys_head = (struct sr_subject_keys_name){0};
+    *corruption = (struct sr_subject_keys_corruption){0};
+    subjects.fetched = &restore->keys_head;
+    subjects.corruption = corruption;
+    return sr_subject_keys_for(restore->plan, &subjects, restore->source.targets[0],
+                               (struct sr_archive_keyring){.recovery_private = restore->key}, &keys,
+                               &restore->err);
+}
+
+/* A successor deletes the subject keys of the clusters that it has inherited, and the first search
+ * has assumed that the highest announcement shows that successor. But any writer of the target can
+ * store one. So this tries the last cluster that the takeover trusts, and returns whether that has
+ * keys. Otherwise the announced one remains, which may be genuine although it is not trusted. */
+static bool use_trusted_keys(struct restore *restore, struct sr_subject_keys_corruption *corruption)
+{
+    struct source *source = &restore->source;
+    const Strongroom__Announcement *announced = source->keys_announcement;
+    const struct sr_reader_item *heir = sr_takeover_reader_last_trusted(&restore->takeover.reader);
+    if (heir == NULL || announced == NULL || announced == source->trusted.body ||
+        sr_generation_equals(&heir->generation, announced->generation)) {
+        return false;
+    }
+    sr_announcement_close(&source->trusted);
+    /* The target that has its backups need not have its announcement. */
+    for (size_t i = 0; source->trusted.body == NULL && i < restore->takeover.reader.target_count;
+         i++) {
+        const struct sr_reader_target *target = restore->takeover.reader.targets[i];
+        if (target->is_readable) {
+            (void)sr_announcement_read(target->connections[0], &heir->generation, &source->trusted,
+                                       &(struct sr_err){0});
+        }
+    }
+    if (source->trusted.body == NULL) {
+        return false;
+    }
+    restore->has_intact_keys = false; /* the head is replaced */
+    source_use_keys_of(source, source->trusted.body);
+    if (find_keys(restore, corruption) == SR_OK && restore->keys_head.cluster_id != 0) {
+        return true;
+    }
+    source_use_keys_of(source, announced);
+    return false;
+}
+
 /* Lists what the subject keys lack, so that the operator need not wait for the build to learn it.
  * If the locations of --from have no intact keys, it searches as the build will. */
 static int list_key_losses(struct restore *restore)
 {
     struct takeover *takeover = &restore->takeover;
     struct sr_subject_keys_corruption corruption = {0};
-    if (!restore->has_intact_keys) {
-        SR_AUTO(sr_buf_wipe) struct sr_buf keys = {0};
-        struct sr_subject_source subjects = restore_subject_source(restore);
-        subjects.fetched = &restore->keys_head;
-        subjects.corruption = &corruption;
-        SR_TRY(sr_subject_keys_for(restore->plan, &subjects, restore->source.targets[0],
-                                   (struct sr_archive_keyring){.recovery_private = restore->key},
-                                   &keys, &restore->err));
+    bool is_doubtful = !restore->has_intact_keys || has_unsigned_keys(restore) ||
+                       sr_trust_excludes(&takeover->reader.trust, restore->keys_head.cluster_id);
+    bool is_found = is_doubtful && use_trusted_keys(restore, &corruption);
+    if (!is_found && !restore->has_intact_keys) {
+        int status = find_keys(restore, &corruption);
+        if (status == SR_KEY) {
+            restore_print_error(RESTORE_NEEDS_NEWER_KEY);
+        }
+        SR_TRY(status);
     }
     check_successor_keys(restore, &takeover->losses);
     bool is_corrupt =

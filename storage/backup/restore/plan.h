@@ -127,6 +127,11 @@ struct sr_plan {
      * announcement can be forged, so the command then requires the operator's signature or
      * consent. */
     bool has_unrelated_cluster;
+    /* With that: the recovery keys for which all of those backups are encrypted. Any other key may
+     * have been retired. A forger can only remove keys from this list, unless it deletes backups.
+     */
+    uint8_t common_key_ids[SR_RECOVERY_KEYS_MAX][SR_KEY_ID_BYTES];
+    size_t common_key_count;
     struct sr_manifest **full; /* full backups, by revision */
     size_t full_count;
     /* The incremental and consolidated backups that were read, by revision. */

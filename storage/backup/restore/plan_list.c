@@ -24,6 +24,7 @@
 #include "base/alloc.h"
 #include "base/check.h"
 #include "proto/level.h"
+#include "proto/message.h"
 #include "storage/backup/restore/plan_internal.h"
 #include "storage/backup/signers.h"
 #include "storage/backup/takeover/announcement.h"
@@ -195,27 +196,63 @@ static bool shares_key_chain(const struct sr_manifest *own, const struct sr_mani
     return false;
 }
 
-/* Whether any full backup of another cluster shares no key with @last. One
- * related backup is not enough, because the forger of @last can add that too. A manifest that
- * cannot be read counts as unrelated. */
-static bool has_unrelated_cluster(const struct sr_planner *planner,
-                                  const struct sr_plan_cluster *last)
+static bool has_key_id(const Strongroom__Manifest *body, const uint8_t id[SR_KEY_ID_BYTES])
 {
-    const struct sr_plan *plan = planner->plan;
+    bool is_found = false;
+    for (size_t i = 0; i < body->n_recovery_key_ids; i++) {
+        is_found |= sr_bytes_equal(sr_bytes_from(body->recovery_key_ids[i]),
+                                   (struct sr_bytes){id, SR_KEY_ID_BYTES});
+    }
+    return is_found;
+}
+
+/* Records a full backup of an unrelated cluster. @manifest is NULL if it cannot be read. */
+static void add_unrelated(struct sr_plan *plan, const struct sr_manifest *manifest)
+{
+    const Strongroom__Manifest *body = manifest != NULL ? manifest->body : NULL;
+    size_t count = 0;
+    if (body != NULL && !plan->has_unrelated_cluster) {
+        for (size_t i = 0; i < body->n_recovery_key_ids && count < SR_RECOVERY_KEYS_MAX; i++) {
+            if (body->recovery_key_ids[i].len == SR_KEY_ID_BYTES) {
+                memcpy(plan->common_key_ids[count++], body->recovery_key_ids[i].data,
+                       SR_KEY_ID_BYTES);
+            }
+        }
+    }
+    for (size_t i = 0; body != NULL && i < plan->common_key_count; i++) {
+        if (has_key_id(body, plan->common_key_ids[i])) {
+            memmove(plan->common_key_ids[count++], plan->common_key_ids[i], SR_KEY_ID_BYTES);
+        }
+    }
+    plan->common_key_count = count;
+    plan->has_unrelated_cluster = true;
+}
+
+/* Finds the full backups of other clusters that share no key with @last. One related backup does
+ * not make its cluster related, because the forger of @last can add that too. Nor does the newest
+ * show which recovery keys are in use. A manifest that cannot be read counts as unrelated. */
+static void find_unrelated(const struct sr_planner *planner, const struct sr_plan_cluster *last)
+{
+    struct sr_plan *plan = planner->plan;
     SR_AUTO_PTR(sr_manifest_free)
     struct sr_manifest *own = sr_plan_read_untrusted(planner->target, end_of(planner, last) - 1);
+    plan->has_unrelated_cluster =
+        plan->cluster_count == SR_PLAN_CLUSTERS_MAX; /* there may be more */
+    plan->common_key_count = 0;
     for (size_t i = 0; i < plan->cluster_count; i++) {
         const struct sr_plan_cluster *cluster = &plan->clusters[i];
         for (size_t k = 1; cluster != last && k <= cluster->full_backups; k++) {
+            if (plan->has_unrelated_cluster && plan->common_key_count == 0) {
+                return; /* no further manifest can change the result */
+            }
             SR_AUTO_PTR(sr_manifest_free)
             struct sr_manifest *other =
                 sr_plan_read_untrusted(planner->target, end_of(planner, cluster) - k);
             if (own == NULL || other == NULL || !shares_key_chain(own, other)) {
-                return true;
+                add_unrelated(plan, other);
             }
         }
     }
-    return plan->cluster_count == SR_PLAN_CLUSTERS_MAX; /* there may be more */
 }
 
 /* Runs on several threads. SR_EXISTS ends the search. So does an outage, or each of the remaining
@@ -342,7 +379,7 @@ static int choose_cluster(struct sr_planner *planner, const struct sr_plan_clust
     }
     if (is_announced) {
         note_predecessors(planner, *ret);
-        plan->has_unrelated_cluster = has_unrelated_cluster(planner, *ret);
+        find_unrelated(planner, *ret);
     }
     note_current(planner);
     return SR_OK;

@@ -71,7 +71,8 @@
       "of them are wiped",                                                                         \
       "delete the invalid objects in generations/")                                                \
     X(UNSIGNED_CLUSTER, false,                                                                     \
-      "%s may be forged: none of your keys has signed its takeover. It is restored instead of "    \
+      "%s may be forged: its takeover is not signed by one of your keys, or that key may be "      \
+      "retired. It is restored instead of "                                                        \
       "the other clusters at the target",                                                          \
       "select a cluster with --cluster, or pass the key that signed its takeover as "              \
       "--takeover-key")                                                                            \

@@ -326,6 +326,10 @@ int sr_takeover_reader_read_again(struct sr_takeover_reader *reader, uint64_t ru
             SR_TRY(read_item_again(reader, item, running_cluster_id, err));
         }
     }
+    if (reader->dispute.status != SR_OK) {
+        *err = reader->dispute;
+        return err->status;
+    }
     /* A target that only this policy names has been neither read nor announced at. */
     struct sr_control_stamp policy = sr_control_policy_stamp(sr_buf_bytes(&reader->later_rows));
     if (sr_control_stamp_compare(policy, reader->policy_stamp) > 0) {

@@ -100,6 +100,7 @@ struct sr_reader_item {
     bool is_pending;
     struct sr_trust_signatures signatures; /* that vouch for its signer; count 0: it needs none */
     bool is_checked;                       /* they were compared with the earlier policies */
+    bool has_content;                      /* it has read rows or backups, in any round */
     bool has_retired_key;                  /* they do not count, so its rows were dropped */
     /* Of the latest policy in its rows; zero if they have none. */
     struct sr_control_stamp policy_stamp;
@@ -175,6 +176,9 @@ struct sr_takeover_reader {
     struct sr_reader_item *items; /* the last one first */
     struct sr_policy later_policies[SR_LATER_POLICIES_MAX];
     size_t later_policy_count;
+    /* SR_REJECTED: one of two clusters may be forged, and nothing shows which. The rows must not be
+     * used. The text names both, and the option that chooses. A promotion never has one. */
+    struct sr_err dispute;
 
     /* Private. */
     struct sr_reader_parent parent;
@@ -202,7 +206,8 @@ void sr_takeover_reader_run(struct sr_takeover_reader *reader,
                             const struct sr_reader_hooks *hooks);
 /* After the announcement of a restore or a recovery: reads the backups that have arrived since the
  * run. That can add losses. SR_REJECTED: there is a later policy, or there are later writes of
- * another cluster than @running_cluster_id, which may be 0. Or the target's error. */
+ * another cluster than @running_cluster_id, which may be 0, or there is a dispute. Or the target's
+ * error. */
 int sr_takeover_reader_read_again(struct sr_takeover_reader *reader, uint64_t running_cluster_id,
                                   struct sr_err *err);
 void sr_takeover_reader_close(struct sr_takeover_reader *reader);
@@ -213,6 +218,9 @@ void sr_takeover_reader_close(struct sr_takeover_reader *reader);
  * key that does not count as retired (decision 0498). */
 bool sr_takeover_reader_trusts(const struct sr_takeover_reader *reader,
                                const Strongroom__SignedGeneration *restored);
+/* After the run: returns the highest later cluster whose backups were read and trusted, or NULL. */
+const struct sr_reader_item *
+sr_takeover_reader_last_trusted(const struct sr_takeover_reader *reader);
 
 /* ---- reader_results.c; these do no I/O at a target ---- */
 

@@ -2,16 +2,17 @@
  *
  * Keeps a stolen, retired takeover key from vouching for a cluster (decision 0498). An old backup
  * needs the old recovery key, so the operator supplies it, and the parent's policy may still list
- * it. Its thief can announce a cluster with any generation. So before rows are merged:
+ * it. Its thief can announce a cluster with any generation and any policy. So before rows are
+ * merged, a cluster is compared with the others, which object to it in two cases:
  *
- * 1. From the lowest generation upward, a cluster is rejected unless the last policy before it
- *    lists one of its keys. That cluster would have ignored it too. A rejected cluster's policy
- *    counts for nothing, so it cannot get a genuine one rejected.
- * 2. A cluster is rejected if a later one lists none of its keys, unless a later one has inherited
- *    its backups. The thief could otherwise choose a generation from before the retirement.
+ * 1. The last policy before it lists none of its keys. That cluster would have ignored it too.
+ * 2. A later cluster lists none of its keys, and has not inherited its backups. The
+ *    thief could otherwise choose a generation from before the retirement.
  *
- * A key that the operator has named passes both. A rejected cluster may still be genuine, so its
- * backups are a loss, and become an unread remainder.
+ * A key that the operator has named passes both. The thief cannot forge the parent, or a cluster
+ * that was promoted from it, so their objection rejects the cluster. It may still be genuine, so
+ * its backups are a loss, and become an unread remainder. Any other objector rests on a signature
+ * too, and may itself be the forgery. That is a dispute, which only the operator can decide.
  */
 #include "storage/backup/takeover/reader_retired.h"
 
@@ -53,20 +54,42 @@ void sr_reader_note_policy(struct sr_reader_item *item)
     }
 }
 
-/* Step 1. */
-static bool is_listed_before(const struct sr_takeover_reader *reader,
-                             const struct sr_trust_signatures *signatures)
+/* The signing key is compared too, because the thief can sign the generation of a genuine cluster
+ * with a signing key of its own. */
+static bool is_same_takeover(const struct sr_trust_signatures *a,
+                             const struct sr_trust_signatures *b)
 {
+    return sr_generation_equals(&a->generation, &b->generation) &&
+           memcmp(a->signing_key, b->signing_key, SR_SIGNING_BYTES) == 0;
+}
+
+/* A cluster without backups may list no key, and its successor can then have signed with any. */
+static bool accepts(const struct sr_takeover_keys *listed,
+                    const struct sr_trust_signatures *signatures)
+{
+    return listed->count == 0 || sr_trust_signatures_count(signatures, listed);
+}
+
+/* Case 1. Sets @ret to the objector, or to NULL for the parent. */
+static bool has_earlier_objection(const struct sr_takeover_reader *reader,
+                                  const struct sr_reader_item *item,
+                                  const struct sr_reader_item **ret)
+{
+    struct sr_control_stamp start = start_of(&item->signatures.generation);
     struct sr_control_stamp latest = reader->parent.policy_stamp;
     struct sr_takeover_keys listed = sr_takeover_keys_of(reader->parent.policy);
-    for (const struct sr_reader_item *item = reader->items; item != NULL; item = item->next) {
-        if (sr_control_stamp_compare(item->policy_stamp, latest) > 0 &&
-            sr_control_stamp_compare(item->policy_stamp, start_of(&signatures->generation)) < 0) {
-            latest = item->policy_stamp;
-            listed = item->takeover_keys;
+    *ret = NULL;
+    for (const struct sr_reader_item *other = reader->items; other != NULL; other = other->next) {
+        /* A forger chooses its stamps, so two forged clusters could otherwise precede each other.
+         */
+        if (is_earlier(other, item) && sr_control_stamp_compare(other->policy_stamp, latest) > 0 &&
+            sr_control_stamp_compare(other->policy_stamp, start) < 0) {
+            latest = other->policy_stamp;
+            listed = other->takeover_keys;
+            *ret = other;
         }
     }
-    return sr_trust_signatures_count(signatures, &listed);
+    return !accepts(&listed, &item->signatures);
 }
 
 /* Digests are compared, because a forger can use the ID of a genuine cluster. */
@@ -83,34 +106,36 @@ static bool has_inherited(const struct sr_fetched_backups *heir,
     return false;
 }
 
-/* Step 2. */
-static bool is_retired_later(const struct sr_takeover_reader *reader,
-                             const struct sr_reader_item *item)
+/* Case 2. Returns an objector, or NULL. */
+static const struct sr_reader_item *find_later_objector(const struct sr_takeover_reader *reader,
+                                                        const struct sr_reader_item *item)
 {
-    const Strongroom__Generation *generation = &item->signatures.generation;
-    bool is_retired = false;
+    struct sr_control_stamp start = start_of(&item->signatures.generation);
+    const struct sr_reader_item *objector = NULL;
     for (const struct sr_reader_item *other = reader->items; other != NULL; other = other->next) {
         /* A genuine cluster, or one promoted from it, may retire the key that has signed it. */
-        if (other->has_retired_key ||
-            sr_generation_equals(&other->signatures.generation, generation)) {
+        if (other->has_retired_key || is_same_takeover(&other->signatures, &item->signatures)) {
             continue;
         }
-        /* Two forged clusters could otherwise inherit each other. */
-        if (is_earlier(item, other) && has_inherited(&other->read.fetched, &item->read.fetched)) {
-            return false;
+        /* Only the objector's own inheritance counts. Any other heir may be forged too. */
+        if (has_inherited(&other->read.fetched, &item->read.fetched)) {
+            continue;
         }
-        is_retired |= sr_control_stamp_compare(other->policy_stamp, start_of(generation)) > 0 &&
-                      !sr_trust_signatures_count(&item->signatures, &other->takeover_keys);
+        /* An objector that needs no signature is preferred, because it decides. */
+        if (sr_control_stamp_compare(other->policy_stamp, start) > 0 &&
+            !accepts(&other->takeover_keys, &item->signatures) &&
+            (objector == NULL || other->signatures.count == 0)) {
+            objector = other;
+        }
     }
-    return is_retired;
+    return objector;
 }
 
-/* Whether @item has just read backups that an announcement vouches for. If it has read none, there
- * is nothing to lose, or its own failure is the loss. */
+/* Whether @item has read backups that an announcement vouches for. If it has read none, there is
+ * nothing to lose, or its own failure is the loss. */
 static bool needs_signature(const struct sr_reader_item *item)
 {
-    return item->is_pending && item->signatures.count > 0 &&
-           (item->read.rows.size > 0 || item->read.fetched.digest_count > 0);
+    return item->signatures.count > 0 && item->has_content && !item->has_retired_key;
 }
 
 /* Leaves @item as the backups of an unknown signer would: nothing that they claim counts. */
@@ -130,12 +155,36 @@ static void reject(struct sr_reader_item *item)
                      "may be stolen: pass it as --takeover-key only if you know that takeover");
 }
 
+/* Returns whether the objection of @objector, which is NULL for the parent, has rejected @item. */
+static bool settle(struct sr_takeover_reader *reader, struct sr_reader_item *item,
+                   const struct sr_reader_item *objector)
+{
+    /* The rows of an earlier round are merged already, so only a new run can omit them. */
+    if (item->is_pending && (objector == NULL || objector->signatures.count == 0)) {
+        reject(item);
+        return true;
+    }
+    if (reader->dispute.status == SR_OK) {
+        char own[SR_GENERATION_TEXT_BYTES];
+        char other[SR_GENERATION_TEXT_BYTES];
+        bool is_parent = objector == NULL || objector->is_of_parent;
+        (void)sr_err_set(
+            &reader->dispute, SR_REJECTED,
+            "%s or %s may be forged: the second does not list the key that has signed the first. "
+            "Pass the one that you do not know as --distrust",
+            sr_generation_text(&item->generation, own),
+            sr_generation_text(is_parent ? &reader->parent.generation : &objector->generation,
+                               other));
+    }
+    return false;
+}
+
 /* NULL: none is left. */
 static struct sr_reader_item *lowest_unchecked(const struct sr_takeover_reader *reader)
 {
     struct sr_reader_item *lowest = NULL;
     for (struct sr_reader_item *item = reader->items; item != NULL; item = item->next) {
-        if (item->is_pending && !item->is_checked && (lowest == NULL || is_earlier(item, lowest))) {
+        if (!item->is_checked && (lowest == NULL || is_earlier(item, lowest))) {
             lowest = item;
         }
     }
@@ -144,38 +193,57 @@ static struct sr_reader_item *lowest_unchecked(const struct sr_takeover_reader *
 
 void sr_reader_reject_retired(struct sr_takeover_reader *reader)
 {
+    const struct sr_reader_item *objector = NULL;
     for (struct sr_reader_item *item = reader->items; item != NULL; item = item->next) {
         item->is_checked = false;
+        item->has_content |= item->read.rows.size > 0 || item->read.fetched.digest_count > 0;
     }
+    /* The lowest comes first, so that the policy of a rejected cluster has no effect. */
     for (struct sr_reader_item *item = NULL; (item = lowest_unchecked(reader)) != NULL;) {
         item->is_checked = true;
-        if (needs_signature(item) && !is_listed_before(reader, &item->signatures)) {
-            reject(item);
-        } else {
-            sr_reader_note_policy(item);
+        if (needs_signature(item) && has_earlier_objection(reader, item, &objector)) {
+            (void)settle(reader, item, objector);
         }
+        sr_reader_note_policy(item);
     }
     /* This starts again after a rejection, because that cluster may have inherited another. */
     for (struct sr_reader_item *item = reader->items; item != NULL;) {
-        if (needs_signature(item) && is_retired_later(reader, item)) {
-            reject(item);
-            item = reader->items;
-        } else {
-            item = item->next;
-        }
+        objector = needs_signature(item) ? find_later_objector(reader, item) : NULL;
+        item = objector != NULL && settle(reader, item, objector) ? reader->items : item->next;
     }
 }
 
 bool sr_takeover_reader_trusts(const struct sr_takeover_reader *reader,
                                const Strongroom__SignedGeneration *restored)
 {
-    struct sr_trust_signatures signatures = sr_trust_signatures_of(&reader->trust, restored);
+    /* It has no backups that a cluster could have inherited. */
+    const struct sr_reader_item announced = {.signatures =
+                                                 sr_trust_signatures_of(&reader->trust, restored)};
+    const struct sr_reader_item *objector = NULL;
+    bool is_accepted = false;
     for (const struct sr_reader_item *item = reader->items; item != NULL; item = item->next) {
-        if (item->has_retired_key &&
-            sr_generation_equals(&item->signatures.generation, &signatures.generation)) {
-            return false;
+        if (is_same_takeover(&item->signatures, &announced.signatures)) {
+            if (item->has_retired_key) {
+                return false;
+            }
+            is_accepted |= item->has_content;
         }
     }
-    return sr_trust_is_signed(&reader->trust, reader->parent.policy, restored) &&
-           is_listed_before(reader, &signatures);
+    return is_accepted || (sr_trust_is_signed(&reader->trust, reader->parent.policy, restored) &&
+                           !has_earlier_objection(reader, &announced, &objector) &&
+                           find_later_objector(reader, &announced) == NULL);
+}
+
+const struct sr_reader_item *
+sr_takeover_reader_last_trusted(const struct sr_takeover_reader *reader)
+{
+    const struct sr_reader_item *last = NULL;
+    for (const struct sr_reader_item *item = reader->items; item != NULL; item = item->next) {
+        if (!item->is_of_parent && item->target->is_readable &&
+            item->read.fetched.digest_count > 0 &&
+            (last == NULL || sr_generation_is_higher(&item->generation, &last->generation))) {
+            last = item;
+        }
+    }
+    return last;
 }

@@ -65,6 +65,9 @@ struct sr_trust_signatures sr_trust_signatures_of(const struct sr_trust *trust,
     found.generation.number = restored->generation->number;
     found.generation.start_ms = restored->generation->start_ms;
     found.generation.cluster_id = restored->generation->cluster_id;
+    if (restored->signing_key.len == SR_SIGNING_BYTES) {
+        memcpy(found.signing_key, restored->signing_key.data, SR_SIGNING_BYTES);
+    }
     for (size_t i = 0; i < restored->n_signatures && i < SR_TAKEOVER_SIGNATURES_MAX; i++) {
         const uint8_t *key = restored->signatures[i]->public_key.data;
         if (sr_generation_is_signed_by(restored, key)) {
@@ -78,9 +81,7 @@ struct sr_trust_signatures sr_trust_signatures_of(const struct sr_trust *trust,
 bool sr_trust_signatures_count(const struct sr_trust_signatures *signatures,
                                const struct sr_takeover_keys *listed)
 {
-    /* A cluster without backups may list no key, and its successor can then have signed with any.
-     */
-    bool counts = signatures->has_named_key || listed->count == 0;
+    bool counts = signatures->has_named_key;
     for (size_t i = 0; i < signatures->count && !counts; i++) {
         counts = sr_takeover_keys_include(listed, signatures->keys[i]);
     }

@@ -2,15 +2,18 @@
 """Tests that the thief of a retired recovery key, who can add objects to the target, gets no changes into the restore of a backup
 that needs that key (decision 0498)."""
 
+import contextlib
+import json
 import shutil
 
 import pytest
 
 from harness.backup.access import back_up_changes, run, users
-from harness.backup.remainders import wait_remainder
+from harness.backup.remainders import wait_inherited, wait_remainder
 from harness.backup.site import Site, unreachable
 from harness.backup.takeover import SERVED_SINCE, UNREADABLE_BACKUPS, accept_losses, losses
 from harness.backup.witnesses import wait_witnessed
+from harness.erasure.cluster import PATTERN, put, records
 
 
 @pytest.fixture
@@ -26,12 +29,15 @@ def site(tmp_path):
         made.close()
 
 
-def forge(site):
-    """Restores the stolen copy, and adds a user there. Returns the ID of that cluster, whose objects are in site.stolen."""
+def forge(site, drops_key=False):
+    """Restores the stolen copy, and adds a user there. Returns the ID of that cluster, whose objects are in site.stolen.
+    With drops_key, it replaces the stolen key by the new public one, as the genuine cluster does."""
     with unreachable(site.target):
         site.stolen.rename(site.target)
         forged = site.restored()
-        run(forged, "user add intruder --no-password")
+        if drops_key:
+            forged.apply_policy({"backup.recovery_keys": [site.new_public]})
+        run(forged, "user add intruder --no-password", "backup create")
         back_up_changes(forged)
         forged.nodes[0].kill()
         site.target.rename(site.stolen)
@@ -40,8 +46,9 @@ def forge(site):
 
 def upload(site, forged):
     shutil.copytree(site.stolen / forged, site.target / forged)
-    [announcement] = site.stolen.glob(f"generations/*-{forged}")
-    shutil.copy(announcement, site.target / "generations")
+    for path in site.stolen.rglob(f"*{forged}*"):  # its announcement and its subject keys
+        if path.is_file() and "heartbeats" not in path.parts:
+            shutil.copy(path, site.target / path.relative_to(site.stolen))
 
 
 def retire_key_and_stop(site, cluster):
@@ -84,15 +91,78 @@ def test_a_key_that_the_restored_cluster_has_retired_vouches_only_if_it_is_named
     assert_only_forgery_is_lost(site, forged)
 
 
-@pytest.mark.parametrize("generation", ["lower", "higher"])
-def test_a_key_that_a_successor_has_retired_vouches_for_no_other_cluster(site, generation):
-    """The same key has signed the genuine successor. Both get the same number, so the one that starts later is higher."""
+@pytest.mark.parametrize(("generation", "drops_key"), [("lower", False), ("lower", True), ("higher", False)])
+def test_the_operator_chooses_between_two_successors_that_a_retired_key_has_signed(site, generation, drops_key):
+    """Both get the same number, so the one that starts later is higher."""
     site.first.kill()
-    forged = forge(site) if generation == "lower" else None
-    retire_key_and_stop(site, site.restored())
-    forged = forged or forge(site)
+    forged = forge(site, drops_key) if generation == "lower" else None
+    genuine = site.restored()
+    retire_key_and_stop(site, genuine)
+    forged = forged or forge(site, drops_key)
     upload(site, forged)
-    assert_only_forgery_is_lost(site, forged)
+
+    new = site.spare()
+    for options in (), ("--rehearsal",):
+        stopped = restore_first_backup(site, new, *options)
+        assert stopped.returncode == 1 and "--accept" not in stopped.stderr, stopped.stdout + stopped.stderr
+        [error] = [line for line in stopped.stderr.splitlines() if "may be forged" in line]
+        assert forged in error and genuine.nodes[0].stored_cluster_id() in error and "--distrust" in error
+    done = accept_losses(restore_first_backup(site, new, "--distrust", forged), forged, SERVED_SINCE)
+    assert done.returncode == 0, done.stdout + done.stderr
+    new.start()
+    assert users(new) == ["nurse"]
+
+
+def test_a_restore_does_not_select_a_cluster_that_a_retired_key_has_signed(site):
+    retire_key_and_stop(site, site.cluster)
+    forged = forge(site)
+    upload(site, forged)
+
+    stopped = site.restore_on(site.spare(), "--recovery-key", site.new_private)
+    assert stopped.returncode == 1 and site.first.stored_cluster_id() in stopped.stdout, stopped.stdout + stopped.stderr
+    assert any(f"{forged} (generation 100) may be forged" in loss for loss in losses(stopped)), stopped.stdout
+
+
+def test_a_merge_does_not_verify_a_cluster_that_a_retired_key_has_signed(site):
+    """The key no longer signs takeovers, but still decrypts the backups of both clusters, as a merge requires."""
+    site.first.kill()
+    forged = forge(site)
+    new = site.restored()
+    new.apply_policy({"cluster.takeover_keys": [site.new_public]})
+    upload(site, forged)
+    new.nodes[0].kill()
+    new.start()  # makes a survey due
+    wait_remainder(new, forged)
+
+    merged = new.strongroom("takeover", "merge", "--from", site.url, "--recovery-key", site.key, "--json", check=False)
+    [source] = [line for line in map(json.loads, merged.stdout.splitlines()) if line["type"] == "source"]
+    assert source["cluster_id"] == forged and not source["verified"]
+
+
+@pytest.mark.parametrize("has_keys", [False, True])
+def test_a_forged_announcement_does_not_hide_the_subject_keys_of_the_successor(tmp_path, has_keys):
+    site = Site(tmp_path, claim_timeout="1s")
+    with contextlib.closing(site):
+        site.first.subjects = [PATTERN]
+        site.run()
+        site.point = str(put(site.first, b"person/1/a", b"record"))
+        site.back_up(site.cluster)
+        site.stolen = site.copy_target("stolen")
+        site.new_private, site.new_public = site.new_key("new")
+        site.first.kill()
+        genuine = site.restored()
+        wait_inherited(genuine, site.first.stored_cluster_id())
+        retire_key_and_stop(site, genuine)
+        forged = forge(site)
+        upload(site, forged)
+        for path in site.target.rglob(f"{forged}-*.sr[ks]") if not has_keys else ():
+            path.unlink()
+
+        new = site.spare()
+        done = restore_first_backup(site, new, "--distrust", forged, "--rehearsal")
+        assert done.returncode == 0 and "subject keys are" not in done.stdout, done.stdout + done.stderr
+        new.start()
+        assert records(new.nodes[0]).get(b"person/1/a") == b"record"
 
 
 def test_a_successor_stays_trusted_if_the_cluster_that_has_retired_its_key_has_inherited_it(site):
