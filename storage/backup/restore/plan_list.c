@@ -206,12 +206,12 @@ static bool has_key_id(const Strongroom__Manifest *body, const uint8_t id[SR_KEY
     return is_found;
 }
 
-/* Records a full backup of an unrelated cluster. @manifest is NULL if it cannot be read. */
-static void add_unrelated(struct sr_plan *plan, const struct sr_manifest *manifest)
+/* Limits plan->common_key_ids to the keys of @manifest, which is NULL if it cannot be read. */
+static void intersect_keys(struct sr_plan *plan, const struct sr_manifest *manifest, bool is_first)
 {
     const Strongroom__Manifest *body = manifest != NULL ? manifest->body : NULL;
     size_t count = 0;
-    if (body != NULL && !plan->has_unrelated_cluster) {
+    if (body != NULL && is_first) {
         for (size_t i = 0; i < body->n_recovery_key_ids && count < SR_RECOVERY_KEYS_MAX; i++) {
             if (body->recovery_key_ids[i].len == SR_KEY_ID_BYTES) {
                 memcpy(plan->common_key_ids[count++], body->recovery_key_ids[i].data,
@@ -225,7 +225,6 @@ static void add_unrelated(struct sr_plan *plan, const struct sr_manifest *manife
         }
     }
     plan->common_key_count = count;
-    plan->has_unrelated_cluster = true;
 }
 
 /* Finds the full backups of other clusters that share no key with @last. One related backup does
@@ -239,17 +238,25 @@ static void find_unrelated(const struct sr_planner *planner, const struct sr_pla
     plan->has_unrelated_cluster =
         plan->cluster_count == SR_PLAN_CLUSTERS_MAX; /* there may be more */
     plan->common_key_count = 0;
+    bool is_first = !plan->has_unrelated_cluster;
     for (size_t i = 0; i < plan->cluster_count; i++) {
         const struct sr_plan_cluster *cluster = &plan->clusters[i];
         for (size_t k = 1; cluster != last && k <= cluster->full_backups; k++) {
-            if (plan->has_unrelated_cluster && plan->common_key_count == 0) {
+            if (!is_first && plan->common_key_count == 0) {
                 return; /* no further manifest can change the result */
             }
-            SR_AUTO_PTR(sr_manifest_free)
-            struct sr_manifest *other =
-                sr_plan_read_untrusted(planner->target, end_of(planner, cluster) - k);
-            if (own == NULL || other == NULL || !shares_key_chain(own, other)) {
-                add_unrelated(plan, other);
+            SR_AUTO_PTR(sr_manifest_free) struct sr_manifest *other = NULL;
+            int status = sr_plan_open_untrusted(planner->target, end_of(planner, cluster) - k,
+                                                &other, &(struct sr_err){0});
+            if (own != NULL && other != NULL && shares_key_chain(own, other)) {
+                continue;
+            }
+            plan->has_unrelated_cluster = true;
+            /* A corrupt manifest shows as little as a deleted one. Any other that cannot be read
+             * may be the only one that shows a retirement. */
+            if (status != SR_CORRUPT) {
+                intersect_keys(plan, other, is_first);
+                is_first = false;
             }
         }
     }
