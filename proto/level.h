@@ -45,6 +45,8 @@
 #define SR_LEVEL_AUDITED_RESPONSES 2
 /* The section `attestations` of the policy. */
 #define SR_LEVEL_ATTESTATIONS 2
+/* The salts of audit blocks also derive from the backup secret (decision 0511). */
+#define SR_LEVEL_RENEWED_SALTS 2
 /* AuditState.segment_keys, and the checks of a prune (decision 0406). */
 #define SR_LEVEL_MOVED_ENTRIES 2
 /* AuditState.master_keys. */

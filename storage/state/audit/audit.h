@@ -24,9 +24,11 @@
  * this bounds the work of that flush. Further blocks are left for the next record. */
 #define SR_AUDIT_PRUNE_BLOCKS_MAX 20000
 
-/* The most keys of moved entries. Each rotation of the backup secret or of the recovery keys adds
- * one, until its entries expire. At the limit, the newest key stays in use. */
-#define SR_AUDIT_SEGMENT_KEYS_MAX 256
+/* The most keys of moved entries. The first move after a rotation of the backup secret or of the
+ * recovery keys adds one, until its entries expire. This suffices for a daily rotation during
+ * eleven years without any expiry, and takes 250 KB then. At the limit, the newest key stays in
+ * use. */
+#define SR_AUDIT_SEGMENT_KEYS_MAX 4096
 #define SR_AUDIT_KEY_TAG_BYTES    16
 
 /* Returns the epoch of the audit state, which increases with each change of that state, or 0 if

@@ -14,6 +14,7 @@
  * command cannot be forgotten.
  */
 #include "storage/state/audit/audit_apply.h"
+#include "base/secret.h"
 #include "proto/attribution.h"
 #include "proto/command.h"
 
@@ -52,8 +53,11 @@ int sr_audit_end_block(struct sr_store *store, struct sr_err *err)
     if (context->audit->builder.count == 0) {
         return SR_OK;
     }
-    struct sr_audit_block block = sr_audit_builder_finish(
-        &context->audit->builder, &store->apply.audit.head, sr_audit_salt_key(store));
+    uint8_t salt_key[SR_AUDIT_SALT_KEY_BYTES];
+    SR_AUTO_WIPE(salt_key);
+    SR_TRY(sr_audit_salt_key(store, salt_key, err));
+    struct sr_audit_block block =
+        sr_audit_builder_finish(&context->audit->builder, &store->apply.audit.head, salt_key);
     sr_audit_append(store, &block);
     /* Members compare their state hashes. Including the block lets that comparison detect audit
      * logs that have diverged. */

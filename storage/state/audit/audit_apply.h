@@ -59,8 +59,6 @@ struct sr_audit_context {
     /* A running upper bound of the entries' space in the audit index. It is never reset, because a
      * caller is charged only the increase during its command. */
     size_t index_bytes;
-    uint64_t salt_epoch; /* of the audit state from which @salt_key was copied */
-    uint8_t salt_key[SR_AUDIT_SALT_KEY_BYTES];
 };
 
 /* ---- audit_apply.c ---- */
@@ -101,9 +99,10 @@ int sr_audit_end_block(struct sr_store *store, struct sr_err *err);
 int sr_audit_state_check(const struct sr_store *store, struct sr_system_record *system_record,
                          struct sr_err *err);
 
-/* Returns the secret from which each block's salt is derived, valid until the audit state changes.
- * Without a salt, the published hash of a block could confirm a guess of its entries. */
-const uint8_t *sr_audit_salt_key(struct sr_store *store);
+/* Sets @ret to the secret from which the next block's salt is derived. The caller wipes it. Without
+ * a salt, the published hash of a block could confirm a guess of its entries. SR_CRYPTO. */
+int sr_audit_salt_key(struct sr_store *store, uint8_t ret[SR_AUDIT_SALT_KEY_BYTES],
+                      struct sr_err *err);
 
 /* Records further entries under @requested, which comes from a valid policy. Call it between
  * sr_audit_before and sr_audit_after: it describes the entry audit.replace, or skips the entry if

@@ -19,11 +19,14 @@
 #include <inttypes.h>
 #include <string.h>
 
+#include "base/alloc.h"
 #include "base/check.h"
+#include "base/secret.h"
 #include "proto/level.h"
 #include "proto/message.h"
 #include "storage/audit/checkpoint.h"
 #include "storage/encryption/aead.h"
+#include "storage/encryption/curves.h"
 #include "storage/encryption/keyring.h"
 #include "storage/mvcc/audit/audit_table.h"
 #include "storage/mvcc/history/retention.h"
@@ -100,21 +103,28 @@ struct sr_audit_span sr_store_audit_moved(struct sr_store *store)
     return sr_audit_moved_span(state);
 }
 
-/* Returns a copy of fixed size, so that the caller can read a whole key even if the state has none:
- * sr_audit_state_check does not validate this field. Enabling auditing or inheriting a log sets the
- * key. */
-const uint8_t *sr_audit_salt_key(struct sr_store *store)
+/* The key in the audit state never changes, and is in every full backup and on the disk of every
+ * former member. The backup secret is in no backup, and changes after each removal and takeover. So
+ * with both, no old copy reveals the salts of later blocks (decision 0511). */
+int sr_audit_salt_key(struct sr_store *store, uint8_t ret[SR_AUDIT_SALT_KEY_BYTES],
+                      struct sr_err *err)
 {
-    struct sr_audit_context *audit = store->apply_context->audit;
-    const struct sr_system_record *system_record = store->system_records[SR_SYSTEM_AUDIT];
-    if (system_record != NULL && system_record->epoch != audit->salt_epoch) {
-        const Strongroom__V1__AuditState *state = system_record->message;
-        if (state->salt_key.len == sizeof(audit->salt_key)) {
-            memcpy(audit->salt_key, state->salt_key.data, sizeof(audit->salt_key));
-        }
-        audit->salt_epoch = system_record->epoch;
+    const struct sr_system_record *audit = store->system_records[SR_SYSTEM_AUDIT];
+    const struct sr_system_record *catalog = store->system_records[SR_SYSTEM_CATALOG];
+    const Strongroom__V1__AuditState *state = audit != NULL ? audit->message : NULL;
+    uint8_t keys[SR_AUDIT_SALT_KEY_BYTES + SR_BACKUP_SECRET_BYTES] = {0};
+    SR_AUTO_WIPE(keys);
+    /* sr_audit_state_check does not validate this field. */
+    if (state != NULL && state->salt_key.len == SR_AUDIT_SALT_KEY_BYTES) {
+        memcpy(keys, state->salt_key.data, SR_AUDIT_SALT_KEY_BYTES);
     }
-    return audit->salt_key;
+    /* A member of release 0.9.0 must compute the same block. */
+    if (catalog == NULL || sr_apply_feature_level(store) < SR_LEVEL_RENEWED_SALTS) {
+        memcpy(ret, keys, SR_AUDIT_SALT_KEY_BYTES);
+        return SR_OK;
+    }
+    memcpy(keys + SR_AUDIT_SALT_KEY_BYTES, catalog->secret->bytes, SR_BACKUP_SECRET_BYTES);
+    return sr_sha256((struct sr_bytes){keys, sizeof(keys)}, ret, err);
 }
 
 /* Replaces the state with @next, a shallow copy that may point to the stack, because it is packed
@@ -237,7 +247,8 @@ static int add_segment_key(struct sr_store *store, Strongroom__V1__AuditState ne
                                      sr_bytes_from(requested->tag)))) {
         return SR_OK;
     }
-    Strongroom__V1__AuditSegmentKey *keys[SR_AUDIT_SEGMENT_KEYS_MAX];
+    SR_AUTO_PTR(sr_free)
+    Strongroom__V1__AuditSegmentKey **keys = sr_alloc((count + 1) * sizeof(*keys));
     Strongroom__V1__AuditSegmentKey retired;
     Strongroom__V1__AuditSegmentKey added = STRONGROOM__V1__AUDIT_SEGMENT_KEY__INIT;
     for (size_t i = 0; i < count; i++) {

@@ -395,6 +395,30 @@ static void a_revoked_certificate_gets_only_a_small_entry(void **state)
     assert_non_null(strstr(entries_of(*state, command), "txn CERTIFICATE_REVOKED more_keys=1"));
 }
 
+/* One held person keeps all segments, and so their keys. */
+static void segment_keys_are_renewed_daily_for_eight_years(void **state)
+{
+    enum { ROTATIONS = 8 * 366 };
+    struct fixture *fixture = *state;
+    uint8_t tag[SR_AUDIT_KEY_TAG_BYTES] = {0};
+    uint8_t bytes[SR_KEY_BYTES] = {0};
+    Strongroom__V1__AuditSegmentKey key = STRONGROOM__V1__AUDIT_SEGMENT_KEY__INIT;
+    key.key = (ProtobufCBinaryData){sizeof(bytes), bytes};
+    key.tag = (ProtobufCBinaryData){sizeof(tag), tag};
+    fill(fixture, 3);
+    for (uint64_t i = 1; i <= ROTATIONS; i++) {
+        Strongroom__Command *command =
+            audit_command(STRONGROOM__V1__AUDIT_CHANGE__CHANGE_ADD_SEGMENT_KEY);
+        sr_put_u64(tag, i);
+        command->audit->add_segment_key = &key;
+        applied(fixture, command);
+    }
+    fixture_flush(fixture);
+    fixture_reopen(fixture);
+    SR_SHARED const Strongroom__V1__AuditState *record = sr_store_audit(fixture->store);
+    assert_int_equal(record->n_segment_keys, ROTATIONS);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -406,6 +430,7 @@ int main(void)
         commands_test(the_longest_range_is_named_in_full_unless_it_is_rejected),
         commands_test(pruning_needs_two_clocks_and_the_cluster_key),
         commands_test(moved_entries_expire_in_order_and_by_two_clocks),
+        commands_test(segment_keys_are_renewed_daily_for_eight_years),
         commands_test(an_interrupted_snapshot_resumes_within_the_audit_log),
         commands_test(a_policy_that_disables_auditing_gets_all_of_its_entries),
         commands_test(a_revoked_certificate_gets_only_a_small_entry),
