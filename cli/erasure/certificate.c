@@ -10,14 +10,12 @@
 #include <inttypes.h>
 
 #include "base/base64.h"
-#include "base/hex.h"
 #include "base/rfc3339.h"
 #include "cli/erasure/erase_record.h"
 #include "cli/rpc/remote.h"
 #include "cli/util/output.h"
 #include "proto/message.h"
-#include "proto/review.pb-c.h"
-#include "storage/encryption/curves.h"
+#include "storage/erasure/certificate.h"
 
 static const char *state_of(const Strongroom__V1__DescribeErasureResponse *erasure)
 {
@@ -51,10 +49,10 @@ static json_t *decision_json(const Strongroom__V1__ErasureDecision *decision)
         decision->entry != 0 ? json_integer((json_int_t)decision->entry) : json_null());
 }
 
-static json_t *erasure_json(const char *subject,
+static json_t *erasure_json(struct strongroom_bytes subject,
                             const Strongroom__V1__DescribeErasureResponse *erasure)
 {
-    json_t *object = text_to_json(json_object(), "subject", strongroom_text(subject));
+    json_t *object = text_to_json(json_object(), "subject", subject);
     sr_json_set_text(object, "cluster", erasure->cluster);
     json_object_set_new(object, "time", time_json(erasure->time_ms));
     sr_json_set_text(object, "state", state_of(erasure));
@@ -89,33 +87,37 @@ static json_t *base64_json(ProtobufCBinaryData bytes)
     return json_string((const char *)text.data);
 }
 
-/* Returns @out, which is empty if the key is invalid. */
-static char *signer_of(const Strongroom__ErasureCertificate *certificate,
-                       char out[2 * SR_CURVE_KEY_BYTES + 1])
+/* Sets @ret to the fingerprint of the key that has signed @erasure. Returns false if none has. */
+static bool find_signer(const Strongroom__V1__DescribeErasureResponse *erasure,
+                        char ret[SR_FINGERPRINT_CHARS + 1])
 {
-    size_t size = certificate->public_key.len == SR_CURVE_KEY_BYTES ? SR_CURVE_KEY_BYTES : 0;
-    return sr_hex(certificate->public_key.data, size, out);
+    SR_AUTO(sr_buf_close) struct sr_buf statement = {0};
+    uint8_t signer[SR_SIGNING_BYTES];
+    if (sr_erasure_certificate_open(sr_bytes_from(erasure->certificate), &statement, signer,
+                                    &(struct sr_err){0}) != SR_OK) {
+        return false;
+    }
+    sr_fingerprint(signer, ret);
+    return true;
 }
 
-static json_t *certificate_json(const Strongroom__ErasureCertificate *certificate)
+/* `erase verify` compares filed certificates with this result, years after they were printed. So
+ * the JSON of a statement must never change: print a new field only if the statement has it. */
+json_t *erase_certificate_json(struct strongroom_bytes subject,
+                               const Strongroom__V1__DescribeErasureResponse *erasure)
 {
-    char signer[2 * SR_CURVE_KEY_BYTES + 1];
-    return certificate == NULL ? json_null()
-                               : json_pack("{so ss so}", "record", base64_json(certificate->record),
-                                           "signer", signer_of(certificate, signer), "signature",
-                                           base64_json(certificate->signature));
-}
-
-static void print_json(const char *subject, const Strongroom__V1__DescribeErasureResponse *erasure)
-{
+    char signer[SR_FINGERPRINT_CHARS + 1];
+    bool is_signed = find_signer(erasure, signer);
     json_t *object = erasure_json(subject, erasure);
     json_object_set_new(object, "canceled_by_hold", decision_json(erasure->canceled_by_hold));
     json_object_set_new(object, "earlier",
                         erasure->earlier != NULL ? erasure_json(subject, erasure->earlier)
                                                  : json_null());
     json_object_set_new(object, "record", erase_record_json(erasure->record));
-    json_object_set_new(object, "certificate", certificate_json(erasure->certificate));
-    output_object(object);
+    json_object_set_new(object, "signed_by", is_signed ? json_string(signer) : json_null());
+    json_object_set_new(object, "certificate",
+                        is_signed ? base64_json(erasure->certificate) : json_null());
+    return object;
 }
 
 /* ---- Text ---- */
@@ -179,9 +181,12 @@ static void print_evidence(const Strongroom__V1__DescribeErasureResponse *erasur
     }
 }
 
-static void print_text(const char *subject, const Strongroom__V1__DescribeErasureResponse *erasure)
+void erase_certificate_print(struct strongroom_bytes subject,
+                             const Strongroom__V1__DescribeErasureResponse *erasure)
 {
-    print_between("subject    ", subject, "\n");
+    fputs("subject    ", stdout);
+    text_print(subject, false);
+    putchar('\n');
     print_between("cluster    ", erasure->cluster, "\n");
     print_time("as of", erasure->time_ms);
     print_between("erasure    ", state_of(erasure), "\n");
@@ -189,12 +194,6 @@ static void print_text(const char *subject, const Strongroom__V1__DescribeErasur
     if (erasure->record != NULL) {
         puts("\nthe register has this request:");
         erase_record_print(stdout, erasure->record);
-    }
-    if (erasure->certificate != NULL) {
-        char signer[2 * SR_CURVE_KEY_BYTES + 1];
-        printf("\nsigned with the key %s; --json prints the form that `strongroom erase verify` "
-               "checks\n",
-               signer_of(erasure->certificate, signer));
     }
     if (erasure->canceled_by_hold != NULL) {
         puts("\na legal hold has canceled the last request; make it again after the release");
@@ -205,6 +204,21 @@ static void print_text(const char *subject, const Strongroom__V1__DescribeErasur
     if (erasure->earlier != NULL) {
         puts("\nan earlier erasure:");
         print_evidence(erasure->earlier);
+    }
+}
+
+static void print_response(struct strongroom_bytes subject,
+                           const Strongroom__V1__DescribeErasureResponse *erasure)
+{
+    char signer[SR_FINGERPRINT_CHARS + 1];
+    if (output_is_json()) {
+        output_object(erase_certificate_json(subject, erasure));
+        return;
+    }
+    erase_certificate_print(subject, erasure);
+    if (find_signer(erasure, signer)) {
+        printf("\nsigned by %s; --json prints the form that `strongroom erase verify` checks\n",
+               signer);
     }
 }
 
@@ -221,7 +235,7 @@ int erase_certificate(struct command_context *ctx)
         sr_buf_clear(&token);
         sr_buf_append(&token, page->next_page_token.data, page->next_page_token.len);
     } while (token.size > 0);
-    (output_is_json() ? print_json : print_text)(ctx->args[0], page);
+    print_response(strongroom_text(ctx->args[0]), page);
     if (page->state == STRONGROOM__V1__ERASURE_QUERY_RESPONSE__STATE__COMPLETE) {
         return EXIT_DONE;
     }

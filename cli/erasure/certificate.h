@@ -6,6 +6,15 @@
 #define SR_CLI_ERASURE_CERTIFICATE_H
 
 #include "cli/core/command.h"
+#include "cli/util/output.h"
+#include "proto/review.pb-c.h"
+
+/* Returns a new reference to the JSON form of @erasure, which is about @subject. */
+json_t *erase_certificate_json(struct strongroom_bytes subject,
+                               const Strongroom__V1__DescribeErasureResponse *erasure);
+/* Prints it as text, without its signer. */
+void erase_certificate_print(struct strongroom_bytes subject,
+                             const Strongroom__V1__DescribeErasureResponse *erasure);
 
 /* Runs `strongroom erase certificate`. Returns the exit code. */
 int erase_certificate(struct command_context *ctx);

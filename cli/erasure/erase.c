@@ -759,9 +759,11 @@ const struct command erase_commands[] = {
     COMMAND(
         "erase verify", "FILE", erase_verify,
         "verify the certificate of an erasure, without a cluster",
-        "Checks the signature in FILE, the output of `strongroom erase certificate --json`, and "
-        "prints what it covers.",
-        OPTIONS(OPTION("--signer KEY", "the cluster's public key, from `strongroom erase status`",
+        "Checks that FILE is the unchanged output of `strongroom erase certificate --json`, and "
+        "prints it. Only the key of --signed-by is trusted. The cluster signs with its current "
+        "key, so after a change of that key, get the certificate again.",
+        OPTIONS(OPTION("--signed-by FINGERPRINT",
+                       "the cluster's signing key, from `strongroom erase status`",
                        .is_required = true))),
     COMMAND(
         "erase due", "", run_due, "list or erase the subjects whose retention has expired",

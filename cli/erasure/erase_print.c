@@ -9,11 +9,10 @@
 #include <string.h>
 
 #include "base/clock.h"
-#include "base/hex.h"
 #include "base/rfc3339.h"
 #include "cli/util/output.h"
 #include "cli/util/text.h"
-#include "storage/encryption/curves.h"
+#include "storage/encryption/archive_key.h"
 
 json_t *erase_print_holders(const Strongroom__V1__ErasureStatusResponse *status, uint64_t number)
 {
@@ -299,10 +298,10 @@ void erase_print_status(const Strongroom__V1__ErasureStatusResponse *status, jso
     for (size_t i = 0; i < state->n_pending; i++) {
         json_array_append_new(pending, erase_print_entry("pending", state->pending[i]));
     }
-    char key[2 * SR_CURVE_KEY_BYTES + 1] = "";
-    if (status->certificate_key.len == SR_CURVE_KEY_BYTES) {
-        output_result(NULL, "certificates are signed with the key %s\n",
-                      sr_hex(status->certificate_key.data, SR_CURVE_KEY_BYTES, key));
+    char key[SR_FINGERPRINT_CHARS + 1] = "";
+    if (status->certificate_key.len == SR_SIGNING_BYTES) {
+        sr_fingerprint(status->certificate_key.data, key);
+        output_result(NULL, "certificates are signed by %s\n", key);
     }
     json_t *holders = erase_print_holders(status, state->erasures);
     json_t *former = erase_print_former(status, state->erasures);

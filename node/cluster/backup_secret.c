@@ -12,8 +12,11 @@
 #include "base/log.h"
 #include "base/secret.h"
 #include "proto/command.h"
+#include "proto/level.h"
 #include "storage/state/audit/audit.h"
 #include "storage/state/backup/backups.h"
+#include "storage/state/cluster/cluster.h"
+#include "storage/state/subject/erasure.h"
 
 /* Delay after a proposal. */
 #define RETRY_MS        UINT64_C(5000)
@@ -163,6 +166,14 @@ static void confirm_key(struct sr_backup_secret_task *state,
 
 /* ---- Controller task ---- */
 
+/* Even without backups, the secret signs audit checkpoints and certificates of erasure. */
+static bool signs_evidence(struct sr_store *store)
+{
+    SR_SHARED const Strongroom__ErasureState *erasure = sr_store_erasure(store);
+    return sr_store_audit_epoch(store) > 0 ||
+           (erasure->n_patterns > 0 && sr_store_feature_level(store) >= SR_LEVEL_FINAL_ERASURES);
+}
+
 void sr_backup_secret_tick(struct sr_backup_secret_task *state,
                            const struct sr_controller_options *options, bool is_leader,
                            const Strongroom__Membership *membership)
@@ -175,8 +186,7 @@ void sr_backup_secret_tick(struct sr_backup_secret_task *state,
     if (sr_store_catalog_epoch(options->store) == 0) {
         /* Let the leader try first; others follow in case it has no backups configured. */
         state->missing_since_ms = state->missing_since_ms == 0 ? now_ms : state->missing_since_ms;
-        bool signs_audit = is_leader && sr_store_audit_epoch(options->store) > 0;
-        if ((options->backup || signs_audit) &&
+        if ((options->backup || (is_leader && signs_evidence(options->store))) &&
             (is_leader || now_ms - state->missing_since_ms >= LEADER_FIRST_MS)) {
             create_catalog(env);
             state->retry_after_ms = now_ms + RETRY_MS;

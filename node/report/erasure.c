@@ -38,6 +38,23 @@ static void list_hidden(struct report *report, const Strongroom__V1__ErasureStat
         status->state->hidden_count, status->more_hidden ? " Only the first are listed here." : "");
 }
 
+/* The catalog forgets the backups of a removed target, but its location stays a former key holder
+ * until an administrator records its wipe. */
+static void check_former_locations(struct report *report,
+                                   const Strongroom__V1__ErasureStatusResponse *status)
+{
+    for (size_t i = 0; status->state->legacy != NULL && i < status->n_former_holders; i++) {
+        const Strongroom__KeyCopy *copy = status->former_holders[i];
+        if (copy->kind == STRONGROOM__KEY_COPY__KIND__LOCATION) {
+            report_not_verifiable(
+                report, "Delete the backups there, and record that with `strongroom erase wiped`.",
+                "Backups at the former target %s may hold readable values of erased subjects. "
+                "This report cannot inspect them.",
+                copy->name);
+        }
+    }
+}
+
 static void list_readable(struct report *report,
                           const Strongroom__V1__ErasureStatusResponse *status)
 {
@@ -47,6 +64,7 @@ static void list_readable(struct report *report,
             "Backups of the cluster that this one was restored from may hold "
             "readable values of erased subjects. This report cannot inspect them.");
     }
+    check_former_locations(report, status);
     if (status->n_readable_backups == 0) {
         return;
     }

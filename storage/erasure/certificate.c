@@ -1,56 +1,39 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
  * Signs and verifies the certificate of an erasure, which must convince an auditor after the
- * cluster is gone. The signed bytes are a fixed context and the packed row of the register. The
- * certificate carries its public key, so a valid signature shows only that the record is unchanged.
- * The reader must still compare that key with the cluster's.
+ * cluster is gone. The register keeps the record of each erasure unsigned. A certificate is signed
+ * when it is issued, with the key that signs the backups and the audit log's checkpoints at that
+ * time (decision 0510). So the cluster can certify its oldest erasure with its newest key, and a
+ * verifier never has to trust a retired one.
  *
- * The signature covers the packed record as it is stored. Packing a record again could give other
- * bytes in a later version, so a certificate is never built a second time.
+ * Unlike a checkpoint, a certificate has no chain of keys. The thief of a retired key could extend
+ * such a chain, and could date a forgery to the time in which that key was current.
  *
- * In docs/erasure-path.md, which follows an erasure through all folders, this is part of step 7.
+ * In docs/erasure-path.md, which follows an erasure through all folders, this is part of step 8.
  */
 #include "storage/erasure/certificate.h"
 
+#include "base/alloc.h"
 #include "proto/message.h"
 #include "proto/shared.h"
+#include "storage/encryption/signed.h"
 
-/* Keeps a signature from being valid for any other purpose. */
-static const char context[] = "strongroom erasure certificate 1\n";
+#define LABEL "strongroom erasure certificate 1"
 
-int sr_erasure_certificate_sign(const Strongroom__ErasureRecord *record,
-                                const uint8_t seed[SR_CURVE_KEY_BYTES],
-                                struct sr_erasure_certificate *ret, struct sr_err *err)
+int sr_erasure_certificate_sign(struct sr_bytes statement, const struct sr_backup_secret *secret,
+                                struct sr_buf *out, struct sr_err *err)
 {
-    strongroom__erasure_certificate__init(&ret->message);
-    sr_buf_append_text(&ret->signed_bytes, context);
-    /* The record is packed directly after the context, so one buffer has the signed bytes, and the
-     * message borrows its end. Nothing more may be appended, or the buffer could move. */
-    ret->message.record = sr_binary_from(sr_message_append(&ret->signed_bytes, &record->base));
-    ret->message.public_key = (ProtobufCBinaryData){sizeof(ret->public_key), ret->public_key};
-    ret->message.signature = (ProtobufCBinaryData){sizeof(ret->signature), ret->signature};
-    SR_TRY(sr_ed25519_public(seed, ret->public_key, err));
-    return sr_ed25519_sign(seed, sr_buf_bytes(&ret->signed_bytes), ret->signature, err);
+    return sr_signed_pack(LABEL, secret->signing_seed, statement, out, err);
 }
 
-void sr_erasure_certificate_close(struct sr_erasure_certificate *certificate)
+int sr_erasure_certificate_open(struct sr_bytes certificate, struct sr_buf *out,
+                                uint8_t ret_signer[SR_SIGNING_BYTES], struct sr_err *err)
 {
-    sr_buf_close(&certificate->signed_bytes);
-}
-
-int sr_erasure_certificate_verify(const Strongroom__ErasureCertificate *certificate,
-                                  struct sr_err *err)
-{
-    /* The certificate can come from a file, and the verification reads both at their full size. */
-    if (certificate->public_key.len != SR_CURVE_KEY_BYTES ||
-        certificate->signature.len != SR_SIGNATURE_BYTES) {
-        return sr_err_set(err, SR_CORRUPT, "its key or its signature has an invalid size");
-    }
-    SR_AUTO(sr_buf_close) struct sr_buf signed_bytes = {0};
-    sr_buf_append_text(&signed_bytes, context);
-    sr_buf_append(&signed_bytes, certificate->record.data, certificate->record.len);
-    return sr_ed25519_verify(certificate->public_key.data, sr_buf_bytes(&signed_bytes),
-                             certificate->signature.data, err);
+    SR_AUTO_PTR(sr_free) uint8_t *statement = NULL;
+    size_t size = 0;
+    SR_TRY(sr_signed_open(LABEL, certificate, &statement, &size, ret_signer, err));
+    sr_buf_append(out, statement, size);
+    return SR_OK;
 }
 
 const Strongroom__ErasureRecord *

@@ -7,29 +7,19 @@
 #define SR_STORAGE_ERASURE_CERTIFICATE_H
 
 #include "proto/subjects.pb-c.h"
-#include "storage/encryption/curves.h"
+#include "storage/encryption/archive_key.h"
 
-/* A certificate, and the memory to which it points. Zero it at first. It must not be copied. */
-struct sr_erasure_certificate {
-    Strongroom__ErasureCertificate message;
-    struct sr_buf signed_bytes;
-    uint8_t public_key[SR_CURVE_KEY_BYTES];
-    uint8_t signature[SR_SIGNATURE_BYTES];
-};
+/* Appends a certificate to @out, in which @secret signs @statement. That is a packed
+ * DescribeErasureResponse. SR_CRYPTO. */
+int sr_erasure_certificate_sign(struct sr_bytes statement, const struct sr_backup_secret *secret,
+                                struct sr_buf *out, struct sr_err *err);
+/* Verifies the signature of @certificate, and appends its statement to @out. The caller must check
+ * that it trusts @ret_signer. SR_CORRUPT, SR_CRYPTO. */
+int sr_erasure_certificate_open(struct sr_bytes certificate, struct sr_buf *out,
+                                uint8_t ret_signer[SR_SIGNING_BYTES], struct sr_err *err);
 
-/* Signs @record with the private key @seed. Ed25519 needs no random number, so all members get the
- * same bytes. Fails with SR_CRYPTO. Close @ret in any case. */
-int sr_erasure_certificate_sign(const Strongroom__ErasureRecord *record,
-                                const uint8_t seed[SR_CURVE_KEY_BYTES],
-                                struct sr_erasure_certificate *ret, struct sr_err *err);
-void sr_erasure_certificate_close(struct sr_erasure_certificate *certificate);
-
-/* Checks that the key in @certificate has signed its record. The caller must check that this key is
- * the cluster's. SR_CORRUPT: it has not. */
-int sr_erasure_certificate_verify(const Strongroom__ErasureCertificate *certificate,
-                                  struct sr_err *err);
-/* Returns a reference (proto/shared.h) to the record of @certificate, without verifying it. NULL:
- * it is malformed, or is not that of a complete erasure. */
+/* Returns a reference (proto/shared.h) to the record in the register's row @certificate. NULL: it
+ * is malformed, or is not that of a complete erasure. */
 const Strongroom__ErasureRecord *
 sr_erasure_certificate_record(const Strongroom__ErasureCertificate *certificate);
 

@@ -149,8 +149,7 @@ enum sr_derivation {
     SR_DERIVE_TAG = 'T',
     SR_DERIVE_RESULT = 'A',
     SR_DERIVE_SALT = 'V',
-    SR_DERIVE_INSTALL = 'I',
-    SR_DERIVE_CERTIFICATE = 'C'
+    SR_DERIVE_INSTALL = 'I'
 };
 
 /* The one-step key derivation of NIST SP 800-56C: SHA-256(1 u32, @key, @purpose u8, @info). HKDF

@@ -8,7 +8,7 @@ from lifetime import disasters, growth
 from lifetime.operations import json_lines
 from lifetime.scale import YEAR_DAYS
 
-CERTIFIED = "state", "request", "destruction", "records", "completed", "locations", "certificate"
+CERTIFIED = "state", "request", "destruction", "records", "completed", "locations", "record"
 
 
 def check_restore(life):

@@ -11,6 +11,7 @@
 #include "proto/rejection.h"
 #include "proto/shared.h"
 #include "storage/erasure/hidden_set.h"
+#include "storage/state/backup/backups.h"
 #include "storage/state/erasure/due.h"
 #include "storage/state/erasure/grace_period.h"
 #include "storage/state/erasure/request_page.h"
@@ -134,18 +135,17 @@ static int read_status(struct page *page, const void *message, const struct sr_p
     const Strongroom__V1__ErasureStatusRequest *request = message;
     Strongroom__V1__ErasureStatusResponse response = STRONGROOM__V1__ERASURE_STATUS_RESPONSE__INIT;
     SR_AUTO(sr_request_page_close) struct sr_request_page requests = {0};
-    SR_AUTO(sr_buf_close) struct sr_buf certificate_key = {0};
+    SR_SHARED const Strongroom__BackupCatalog *catalog = sr_store_catalog(sr_view_store(view));
     SR_AUTO_PTR(sr_free)
     struct hidden_list *listed =
         list_hidden(page, policy, sr_bytes_from(request->hidden_after), &response);
     SR_TRY(sr_reject(err, api_retention_review_erasures(view, listed->items, response.n_hidden)));
     SR_TRY(sr_request_page_read_open(view, sr_bytes_from(request->requests_after),
                                      SR_HIDDEN_LISTED_MAX, &requests, err));
-    SR_TRY(sr_register_public_key(view, &certificate_key, err));
     response.requests = requests.records;
     response.n_requests = requests.count;
     response.next_requests_after = sr_binary_from(sr_buf_bytes(&requests.next_after));
-    response.certificate_key = sr_binary_from(sr_buf_bytes(&certificate_key));
+    response.certificate_key = catalog->public_key;
     sr_message_append(&page->body, &response.base);
     return SR_OK;
 }

@@ -6,26 +6,9 @@
 #include "node/api/erasure/query.h"
 #include "node/api/review/batches.h"
 #include "node/api/review/review.h"
-#include "node/backup/erasure/readable.h"
 #include "node/config/config.h"
 #include "proto/message.h"
-#include "storage/state/backup/backups.h"
 #include "storage/state/review/subject.h"
-#include "storage/state/subject/erasure.h"
-
-static bool has_readable_backups(const struct sr_api_env *env, uint64_t now_ms)
-{
-    SR_SHARED const Strongroom__ErasureState *state = sr_store_erasure(env->store);
-    if (state->legacy == NULL) {
-        return false;
-    }
-    SR_SHARED const Strongroom__BackupCatalog *catalog = sr_store_catalog(env->store);
-    SR_AUTO_PTR(sr_free)
-    struct sr_readable_backups *readable =
-        sr_readable_backups(env->config != NULL ? env->config->backup : NULL, catalog,
-                            state->legacy, sr_checked_clock(now_ms).earliest_ms);
-    return readable->count > 0;
-}
 
 static enum sr_api_error prepare(struct sr_api *api, struct sr_call *call, const void *message,
                                  struct api_review_subject *ret)
@@ -40,8 +23,7 @@ static enum sr_api_error prepare(struct sr_api *api, struct sr_call *call, const
                                    .page_token = request->page_token,
                                    .erasure = &ret->query.response,
                                    .cluster = env->config != NULL ? env->config->cluster.name : "",
-                                   .now_ms = now_ms,
-                                   .has_readable_backups = has_readable_backups(env, now_ms)};
+                                   .now_ms = now_ms};
     return error;
 }
 

@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
  * Attends to the open requests for erasures (decision 0401), on the controller's thread. The leader
- * lets those expire that got no approval in time, and signs the complete ones that apply could not.
- * Any voter approves those that its configuration lists.
+ * lets those expire that got no approval in time, and closes the complete ones that apply could
+ * not. Any voter approves those that its configuration lists.
  */
 #ifndef SR_NODE_CLUSTER_ERASURE_REQUESTS_H
 #define SR_NODE_CLUSTER_ERASURE_REQUESTS_H

@@ -94,8 +94,6 @@ static bool is_complete(const Strongroom__ControlValue *value)
         return value->open_request->request != NULL && value->open_request->subject.len > 0;
     case SR_CONTROL_KIND(DROPPED_REQUEST):
         return value->dropped_request->request != NULL && value->dropped_request->end != NULL;
-    case SR_CONTROL_KIND(CERTIFICATE_SEED):
-        return value->certificate_seed.len == SR_CURVE_KEY_BYTES;
     case SR_CONTROL_KIND(PURGE):
         return value->purge->key_id.len == SR_CONTROL_KEY_ID_BYTES &&
                sr_purge_scope_is_valid(value->purge->scope);
@@ -216,7 +214,7 @@ static bool is_nameless(Strongroom__ControlValue__KindCase kind)
 {
     return kind == SR_CONTROL_KIND(ERASURE) || kind == SR_CONTROL_KIND(RETAIN_UNTIL) ||
            kind == SR_CONTROL_KIND(CERTIFICATE) || kind == SR_CONTROL_KIND(DROPPED_REQUEST) ||
-           kind == SR_CONTROL_KIND(CERTIFICATE_SEED) || kind == SR_CONTROL_KIND(RETIRED_ID);
+           kind == SR_CONTROL_KIND(RETIRED_ID);
 }
 
 int sr_control_value_unpack(const struct sr_control_row *row, struct sr_arena *arena,

@@ -85,8 +85,8 @@ static int complete(struct sr_erasure_builder *builder, uint64_t number, uint64_
     }
     size_t listed = state->n_pending;
     sr_erasure_mark_complete(state, number, wall_ms);
-    /* The same command signs them, so that a complete erasure has its certificate at once. The
-     * leader finds those that the list omits in the register. */
+    /* The same command closes their rows, so that a complete erasure has its certificate at once.
+     * The leader finds those that the list omits in the register. */
     for (size_t i = 0; i < listed - state->n_pending; i++) {
         struct sr_subject subject = sr_subject_named(sr_view_cipher(store->writer),
                                                      sr_bytes_from(builder->pending[i]->subject));

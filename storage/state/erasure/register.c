@@ -19,7 +19,7 @@
 
 #include "base/alloc.h"
 #include "base/check.h"
-#include "base/secret.h"
+#include "proto/message.h"
 #include "storage/erasure/certificate.h"
 #include "storage/mvcc/control/open_requests.h"
 #include "storage/mvcc/erasure/subject_value.h"
@@ -33,9 +33,6 @@
 
 /* All key holders of one time, and as many that replace them before the erasure is complete. */
 #define HOLDERS_MAX ((size_t)2 * (SR_KEY_HOLDERS_MAX + SR_KEY_COPIES_MAX))
-
-/* There is only one key, so the ID of its row is constant. */
-static const uint8_t key_id[SR_SUBJECT_ID_BYTES];
 
 struct sr_holder_list {
     Strongroom__ErasureHolder items[HOLDERS_MAX];
@@ -187,29 +184,6 @@ int sr_register_last_dropped(struct sr_view *view, const uint8_t id[SR_SUBJECT_I
     SR_TRY(sr_control_look_up(view, SR_CONTROL_KIND(DROPPED_REQUEST), id, &value, err));
     *ret = value != NULL ? sr_shared_copy(&value->dropped_request->base) : NULL;
     return SR_OK;
-}
-
-/* Copies the private key to @ret_seed, which the caller wipes. Sets @ret_exists. */
-static int read_seed(struct sr_view *view, uint8_t ret_seed[SR_CURVE_KEY_BYTES], bool *ret_exists,
-                     struct sr_err *err)
-{
-    SR_SHARED Strongroom__ControlValue *value = NULL;
-    SR_TRY(sr_control_look_up(view, SR_CONTROL_KIND(CERTIFICATE_SEED), key_id, &value, err));
-    *ret_exists = value != NULL;
-    if (value != NULL) {
-        memcpy(ret_seed, value->certificate_seed.data, SR_CURVE_KEY_BYTES);
-        sr_secret_wipe(value->certificate_seed.data, SR_CURVE_KEY_BYTES);
-    }
-    return SR_OK;
-}
-
-int sr_register_public_key(struct sr_view *view, struct sr_buf *out, struct sr_err *err)
-{
-    uint8_t seed[SR_CURVE_KEY_BYTES];
-    SR_AUTO_WIPE(seed);
-    bool exists = false;
-    SR_TRY(read_seed(view, seed, &exists, err));
-    return exists ? sr_ed25519_public(seed, sr_buf_extend(out, SR_CURVE_KEY_BYTES), err) : SR_OK;
 }
 
 /* ---- Open requests ---- */
@@ -372,34 +346,14 @@ void sr_register_drop(struct sr_store *store, uint64_t cluster_id,
     remove_open_row(store, request);
 }
 
-int sr_register_ensure_key(struct sr_view *writer, const uint8_t *random, struct sr_err *err)
+static void store_certificate(struct sr_store *store, const struct sr_erasure_request *request)
 {
-    uint8_t seed[SR_CURVE_KEY_BYTES];
-    SR_AUTO_WIPE(seed);
-    bool exists = false;
-    SR_TRY(read_seed(writer, seed, &exists, err));
-    if (!exists) {
-        /* The derivation is one-way, so the seed does not reveal what else comes from @random. */
-        sr_subject_derive(random, SR_DERIVE_CERTIFICATE, sr_bytes_of(""), seed);
-        ProtobufCBinaryData bytes = {sizeof(seed), seed};
-        Strongroom__ControlValue value =
-            SR_CONTROL_VALUE(CERTIFICATE_SEED, certificate_seed, bytes);
-        sr_control_stamp_subject(sr_view_store(writer), SR_CONTROL_KIND(CERTIFICATE_SEED), key_id,
-                                 &value);
-    }
-    return SR_OK;
-}
-
-static int store_certificate(struct sr_store *store, const struct sr_erasure_request *request,
-                             const uint8_t seed[SR_CURVE_KEY_BYTES], struct sr_err *err)
-{
-    SR_AUTO(sr_erasure_certificate_close) struct sr_erasure_certificate certificate = {0};
+    SR_AUTO(sr_buf_close) struct sr_buf packed = {0};
     Strongroom__ErasureRecord nameless = without_subject(&request->record);
-    SR_TRY(sr_erasure_certificate_sign(&nameless, seed, &certificate, err));
-    Strongroom__ControlValue value =
-        SR_CONTROL_VALUE(CERTIFICATE, certificate, &certificate.message);
+    Strongroom__ErasureCertificate certificate = STRONGROOM__ERASURE_CERTIFICATE__INIT;
+    certificate.record = sr_binary_from(sr_message_append(&packed, &nameless.base));
+    Strongroom__ControlValue value = SR_CONTROL_VALUE(CERTIFICATE, certificate, &certificate);
     sr_control_stamp_subject(store, SR_CONTROL_KIND(CERTIFICATE), request->subject_id, &value);
-    return SR_OK;
 }
 
 void sr_register_archive_certificate(struct sr_store *store, const uint8_t id[SR_SUBJECT_ID_BYTES],
@@ -438,20 +392,13 @@ int sr_register_certify(struct sr_view *writer, const Strongroom__ErasureState *
                         const uint8_t id[SR_SUBJECT_ID_BYTES], uint64_t wall_ms, struct sr_err *err)
 {
     SR_AUTO(sr_erasure_request_close) struct sr_erasure_request request = {0};
-    uint8_t seed[SR_CURVE_KEY_BYTES];
-    SR_AUTO_WIPE(seed);
-    bool has_key = false;
     SR_TRY(sr_register_load(writer, id, &request, err));
     if (!request.exists ||
         sr_register_state(writer, state, &request) != SR_REQUEST_STATE(COMPLETE)) {
         return SR_OK;
     }
-    SR_TRY(read_seed(writer, seed, &has_key, err));
-    if (!has_key) {
-        return SR_OK;
-    }
     SR_TRY(supersede_closed(writer, id, err));
-    /* The subject keys can be newer than the last backup of this row. The signed record itself must
+    /* The subject keys can be newer than the last backup of this row. The record itself must
      * then state what it lacks, or it would show an erasure without a second person. */
     const char *caveat = request.record.destruction != NULL
                              ? ""
@@ -462,7 +409,7 @@ int sr_register_certify(struct sr_view *writer, const Strongroom__ErasureState *
     /* This only identifies a review, which a certificate does not need. */
     request.record.revision = 0;
     sr_register_note_holders(&request, state);
-    SR_TRY(store_certificate(sr_view_store(writer), &request, seed, err));
+    store_certificate(sr_view_store(writer), &request);
     remove_open_row(sr_view_store(writer), &request);
     return SR_OK;
 }

@@ -4,7 +4,7 @@
  * feature level 2 on. Status, the console, the report, and the certificate read these rows, so the
  * evidence survives a takeover, and does not depend on the audit log.
  *
- *    open_request ──complete──► certificate          signed once, and never changed
+ *    open_request ──complete──► certificate          written once, and never changed
  *          └──canceled, expired──► dropped_request   one for each such request
  *
  * An open request stores who has decided what, but not its state. That follows from the subject
@@ -86,8 +86,6 @@ int sr_register_certificate(struct sr_view *view, const uint8_t id[SR_SUBJECT_ID
                             Strongroom__ErasureCertificate **ret, struct sr_err *err);
 int sr_register_last_dropped(struct sr_view *view, const uint8_t id[SR_SUBJECT_ID_BYTES],
                              Strongroom__ErasureRecord **ret, struct sr_err *err);
-/* Appends the public key that signs new certificates to @out, unless there is none yet. */
-int sr_register_public_key(struct sr_view *view, struct sr_buf *out, struct sr_err *err);
 
 /* Makes @request, which sr_register_load has not found, one for @subject that @step has made. */
 void sr_register_begin(struct sr_store *store, struct sr_erasure_request *request,
@@ -105,14 +103,12 @@ void sr_register_note_holders(struct sr_erasure_request *request,
 void sr_register_drop(struct sr_store *store, uint64_t cluster_id,
                       struct sr_erasure_request *request, Strongroom__ErasureRecord__State state,
                       Strongroom__ErasureStep step);
-/* Creates the key that signs certificates from the SR_KEY_BYTES of @random, unless it exists. */
-int sr_register_ensure_key(struct sr_view *writer, const uint8_t *random, struct sr_err *err);
 /* Keeps the @certificate of the subject @id among the closed requests, because another replaces it.
  */
 void sr_register_archive_certificate(struct sr_store *store, const uint8_t id[SR_SUBJECT_ID_BYTES],
                                      Strongroom__ErasureCertificate *certificate);
 /* Replaces the open request of the subject @id by its certificate, if the erasure is complete in
- * @state, as of @wall_ms. Does nothing otherwise, or without a key. */
+ * @state, as of @wall_ms. Does nothing otherwise. */
 int sr_register_certify(struct sr_view *writer, const Strongroom__ErasureState *state,
                         const uint8_t id[SR_SUBJECT_ID_BYTES], uint64_t wall_ms,
                         struct sr_err *err);

@@ -485,9 +485,8 @@ static int destroy_if_due(struct step *step, struct sr_err *err)
 
 static int certify(struct step *step, struct sr_err *err)
 {
-    struct sr_view *writer = step->change.view;
-    SR_TRY(sr_register_ensure_key(writer, step->command->random.data, err));
-    return sr_register_certify(writer, &step->builder->state, step->subject.id, step->wall_ms, err);
+    return sr_register_certify(step->change.view, &step->builder->state, step->subject.id,
+                               step->wall_ms, err);
 }
 
 /* ---- Dispatch ---- */

@@ -319,15 +319,13 @@ void sr_erase_note_review(struct step *step, uint64_t records, uint64_t last_wri
 }
 
 /* Adds the finished erasure @entry to the register. */
-static int note_destruction(struct step *step, const Strongroom__ErasureEntry *entry,
-                            struct sr_err *err)
+static void note_destruction(struct step *step, const Strongroom__ErasureEntry *entry)
 {
     note_records(step, entry->records, entry);
     step->request.record.has_copies = entry->has_copies;
     step->request.record.erased_ms = entry->time_ms;
     sr_register_note_holders(&step->request, &step->builder->state);
     step->change.store->apply_context->audit->erasure.number = entry->number;
-    return sr_register_ensure_key(step->change.view, step->command->random.data, err);
 }
 
 int sr_erase_destroy(struct step *step, struct sr_err *err)
@@ -394,5 +392,8 @@ int sr_erase_destroy(struct step *step, struct sr_err *err)
         state->unlisted_epoch = state->key_epoch;
     }
     sr_erase_reply_erased(step, entry);
-    return step->uses_register ? note_destruction(step, entry, err) : SR_OK;
+    if (step->uses_register) {
+        note_destruction(step, entry);
+    }
+    return SR_OK;
 }

@@ -132,6 +132,19 @@ static void add_location(struct certificate *out, const struct sr_evidence_locat
 
 /* ---- Limitations ---- */
 
+/* Whether a backup from before the erasure can have values without a subject key. This does not
+ * depend on the backups that the catalog lists: it forgets those of a removed or moved target, and
+ * those that a takeover has not seen, although they still exist. */
+static bool may_have_copies(const struct certificate *out)
+{
+    const struct sr_evidence_erasure *last = &out->evidence->last;
+    const Strongroom__V1__ErasureQueryResponse *erasure = out->subject->erasure;
+    if (last->is_from_register && erasure->record != NULL && erasure->record->erased_ms != 0) {
+        return erasure->record->has_copies;
+    }
+    return erasure->legacy_revision > 0 && out->state->legacy != NULL;
+}
+
 static void state_scope(struct certificate *out)
 {
     add_limitation(out,
@@ -151,10 +164,10 @@ static void state_scope(struct certificate *out)
                             "of a server until its data key is replaced. That starts automatically "
                             "after an erasure.");
     }
-    if (out->subject->has_readable_backups && out->subject->erasure->legacy_revision > 0) {
-        add_limitation(out,
-                       "Some backups may have values that were written before this person had "
-                       "a key of their own. Those stay readable until the backups are deleted.");
+    if (may_have_copies(out)) {
+        add_limitation(out, "Backups from before the erasure may have values that were written "
+                            "before this person had a key of their own. Those stay readable until "
+                            "the backups are deleted, also at a target that is no longer used.");
     }
 }
 
@@ -402,6 +415,5 @@ void sr_evidence_certify(struct sr_evidence *evidence, const struct sr_review_su
     }
     describe_canceled(&out);
     out.response.record = subject->erasure->record;
-    out.response.certificate = subject->erasure->certificate;
     sr_message_append(&page->body, &out.response.base);
 }

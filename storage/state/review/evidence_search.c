@@ -18,7 +18,9 @@
 #include "proto/erasure_delay.h"
 #include "proto/message.h"
 #include "proto/rejection.h"
+#include "storage/erasure/certificate.h"
 #include "storage/mvcc/audit/audit_table.h"
+#include "storage/state/backup/backups.h"
 #include "storage/state/review/audit_query.h"
 #include "storage/state/review/evidence.h"
 
@@ -231,6 +233,22 @@ static int search_log(const struct sr_review_subject *subject, struct sr_view *v
     return SR_OK;
 }
 
+/* Adds the certificate to the packed response in @body. Concatenated messages are one message. */
+static int add_certificate(struct sr_store *store, struct sr_buf *body, struct sr_err *err)
+{
+    if (sr_store_catalog_epoch(store) == 0) {
+        return SR_OK; /* the leader creates the key within seconds of the first subject pattern */
+    }
+    SR_AUTO_PTR(sr_backup_secret_free) struct sr_backup_secret *secret = NULL;
+    SR_AUTO(sr_buf_close) struct sr_buf certificate = {0};
+    SR_TRY(sr_store_backup_secret(store, &secret, err));
+    SR_TRY(sr_erasure_certificate_sign(sr_buf_bytes(body), secret, &certificate, err));
+    Strongroom__V1__DescribeErasureResponse rest = STRONGROOM__V1__DESCRIBE_ERASURE_RESPONSE__INIT;
+    rest.certificate = sr_binary_from(sr_buf_bytes(&certificate));
+    sr_message_append(body, &rest.base);
+    return SR_OK;
+}
+
 int sr_review_describe_erasure(const struct sr_review_subject *subject, struct sr_view *view,
                                struct sr_review_page *page, struct sr_err *err)
 {
@@ -246,5 +264,10 @@ int sr_review_describe_erasure(const struct sr_review_subject *subject, struct s
     sr_evidence_from_record(&evidence, record);
     evidence.last.number = sr_erasure_number_of(state, subject->name);
     sr_evidence_certify(&evidence, subject, page);
-    return SR_OK;
+    /* Only evidence from the register may be signed. That of a search passes through page tokens,
+     * in which a client could state anything. */
+    bool is_complete =
+        record->end != NULL &&
+        subject->erasure->state == STRONGROOM__V1__ERASURE_QUERY_RESPONSE__STATE__COMPLETE;
+    return is_complete ? add_certificate(page->store, &page->body, err) : SR_OK;
 }

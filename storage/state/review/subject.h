@@ -21,7 +21,6 @@ struct sr_review_subject {
     /* For sr_review_describe_erasure. */
     const char *cluster;
     uint64_t now_ms;
-    bool has_readable_backups; /* of any erased subject (ReadableBackup in proto/erasure.proto) */
 };
 
 /* Rejects with PAGE_TOKEN, and with COMPACTED or READ_ERASED if versions were removed meanwhile. */

@@ -137,7 +137,7 @@ def test_each_erasure_completes_when_its_own_copies_expire(site):
     site.server.advance(days=4)
     site.assert_destroyed(2)
     assert status(site.node).holders[-1].error == ""
-    assert "signed with the key" in site.cluster.strongroom("erase", "certificate", "person/1/").stdout
+    assert "signed by SHA256:" in site.cluster.strongroom("erase", "certificate", "person/1/").stdout
     report = Report(site.cluster)
     report.expect_no("erasure", "waits for")
     report.expect("erasure", "not met", "At the target far, erasures are delayed")

@@ -198,7 +198,7 @@ REQUESTS = {
 
 def certificate(cluster):
     lines = cluster.strongroom("erase", "certificate", "person/2/").stdout.splitlines()
-    return [line for line in lines if not line.startswith("as of")]
+    return [line for line in lines if not line.startswith(("as of", "signed by"))]
 
 
 @pytest.mark.parametrize("state", REQUESTS)

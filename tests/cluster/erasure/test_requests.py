@@ -7,7 +7,6 @@ import hashlib
 import json
 import shutil
 import signal
-import subprocess
 import time
 
 import pytest
@@ -472,42 +471,21 @@ def is_rejected(cluster, number):
     return "cannot be used again" in cluster.strongroom("put", f"person/{number}/late", "x", check=False).stderr
 
 
-def test_a_certificate_verifies_offline_and_survives_a_restore(site, tmp_path):
+def test_a_record_survives_a_repeated_request_and_a_restore(site):
     site.run()
     cluster = site.cluster
-    run(cluster, "put person/1/notes a", "put person/2/notes b")
-    run(cluster, "erase person/1/ --reason request --reference case-17 --yes")
+    run(cluster, "put person/1/notes a", "erase person/1/ --reason request --reference case-17 --yes")
     issued = certificate_of(cluster, 1)
-    signer = cli_json(cluster, "erase", "status")[0]["certificate_key"]
     assert is_rejected(cluster, 1)
     run(cluster, "erase person/1/ --reason repeated --yes")
-    assert certificate_of(cluster, 1)["certificate"] == issued["certificate"]
-
-    def verify(content, key=signer):
-        (tmp_path / "file").write_text(json.dumps(content))
-        return cluster.strongroom("erase", "verify", tmp_path / "file", "--signer", key, check=False)
-
-    assert "case-17" in verify(issued).stdout and "target far" in verify(issued).stdout
-    record = base64.b64decode(issued["certificate"]["record"])
-    forged = {**issued["certificate"], "record": base64.b64encode(record.replace(b"case-17", b"case-18")).decode()}
-    assert verify({**issued, "certificate": forged}).returncode == 1
-    assert verify({**issued, "subject": "person/2/"}).returncode == 1
-    assert verify(issued, hashlib.sha256(b"another").hexdigest()).returncode == 1
-
-    # The format is enough for other tools.
-    (tmp_path / "key").write_bytes(bytes.fromhex("302a300506032b6570032100" + signer))
-    (tmp_path / "signed").write_bytes(b"strongroom erasure certificate 1\n" + record)
-    (tmp_path / "signature").write_bytes(base64.b64decode(issued["certificate"]["signature"]))
-    openssl = "openssl pkeyutl -verify -rawin -pubin -keyform DER -inkey key -in signed -sigfile signature"
-    subprocess.run(openssl.split(), cwd=tmp_path, check=True, capture_output=True)
+    assert certificate_of(cluster, 1)["record"] == issued["record"]
 
     back_up_changes(cluster)
     site.first.kill()
     new = site.restored()
     restored = wait_for(lambda: (one := certificate_of(new, 1))["state"] == "complete" and one, "the inherited state")
-    assert restored["certificate"] == issued["certificate"] and is_rejected(new, 1)
-    status = cli_json(new, "erase", "status")[0]
-    assert (status["pending"], status["certificate_key"]) == ([], signer)
+    assert restored["record"] == issued["record"] and is_rejected(new, 1)
+    assert cli_json(new, "erase", "status")[0]["pending"] == []
 
 
 @pytest.mark.parametrize("was_complete", [True, False])
@@ -524,8 +502,8 @@ def test_a_recovery_from_before_a_person_keeps_the_erasure(site, was_complete):
     else:
         cluster.start()
     run(cluster, "put person/2/notes goes", "erase person/2/ --reason request --yes")
-    issued = certificate_of(cluster, 2)["certificate"]
-    assert (issued is not None) == was_complete
+    issued = certificate_of(cluster, 2)
+    assert (issued["certificate"] is not None) == was_complete
     back_up_changes(cluster)
     node.kill()
 
@@ -538,7 +516,7 @@ def test_a_recovery_from_before_a_person_keeps_the_erasure(site, was_complete):
     assert is_rejected(new, 2)
     assert ("1 complete" in erasure_section(new)["conclusion"]) == was_complete
     if was_complete:
-        assert certificate_of(new, 2)["state"] == "complete" and certificate_of(new, 2)["certificate"] == issued
+        assert certificate_of(new, 2)["certificate"] and certificate_of(new, 2)["record"] == issued["record"]
     else:
         assert certificate_of(new, 2)["state"] == "destroying"
 

@@ -8,6 +8,7 @@ import pytest
 
 from harness import messages as m
 from harness.audit.cluster import configure, search
+from harness.audit.report import Report
 from harness.audit.review import pages
 from harness.cluster import EXIT_PENDING, WAIT_TIMEOUT_S
 from harness.erasure.cluster import (
@@ -230,7 +231,10 @@ def test_the_evidence_survives_a_takeover(deployment):
     wait_complete(node, 1)
     after = certificate(cluster, "complete")
     assert all(after[name] == before[name] for name in ("request", "destruction", "records", "locations", "completed"))
-    assert after["certificate"] == before["certificate"] and "A restore" in pages([node], "CountAudit")[-1].gaps[0]
+    assert after["record"] == before["record"] and "A restore" in pages([node], "CountAudit")[-1].gaps[0]
+    report = Report(cluster)
+    report.expect_event("log", "1 takeover in the period")
+    assert [row["operation"] for row in report["Restores, recoveries, and promotions"]] == ["restore"]
     assert "may have been lost" in certificate(cluster, "none", "person/2/")["limitations"]
     exported = cluster.strongroom("export", "--purpose", "request", "--subject", "person/2/", check=False).stdout
     assert "versions of records" in str(json.loads(exported.splitlines()[-1])["audit_gaps"])
