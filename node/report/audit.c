@@ -92,6 +92,19 @@ static void prove_chain(struct report *report)
     }
 }
 
+static void list_takeovers(struct report *report)
+{
+    const struct report_entries *found = &report->found[REPORT_TOPIC_TAKEOVERS];
+    if (found->effective_count > 0) {
+        report_event(report,
+                     "%s in the period, by %s. The last was on %s. A takeover can undo changes of "
+                     "records.",
+                     report_count(report, found->effective_count, "takeover"),
+                     report_names(report, found->actors), report_date(report, found->last_ms));
+        report_add_audit_entries(report, REPORT_TOPIC_TAKEOVERS);
+    }
+}
+
 void report_audit_log(struct report *report)
 {
     const struct audit_log *log = &report->log;
@@ -128,6 +141,7 @@ void report_audit_log(struct report *report)
         json_integer_value(json_object_get(log->policy, "retention_ms")) / REPORT_DAY_MS);
     report_add_audit_entries(report, REPORT_TOPIC_POLICY);
     report_add_audit_entries(report, REPORT_TOPIC_AUDIT_POLICY);
+    list_takeovers(report);
 }
 
 /* Whether @key, which is not empty, ends with a slash, or is a subject without its last slash. */

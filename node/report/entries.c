@@ -23,7 +23,7 @@
 
 #define READ_ATTEMPTS         5
 
-#define TOPICS_WITHOUT_FILTER 8 /* see needs_no_filter */
+#define TOPICS_WITHOUT_FILTER 9 /* see needs_no_filter */
 #define OTHER_FILTERS         3 /* for the history, a record's watchers, and misdated entries */
 _Static_assert(REPORT_TOPIC_COUNT - TOPICS_WITHOUT_FILTER + OTHER_FILTERS <= SR_AUDIT_FILTERS_MAX,
                "one request has all filters");
@@ -53,6 +53,8 @@ static const struct {
     const char *title;
     struct sr_audit_query query;
     const char *outcomes; /* if set, an entry needs one of these, which commas separate */
+    /* Whether an entry that matches the query belongs to the topic. NULL: each does. */
+    bool (*belongs)(const struct sr_audit_event *event);
     /* Whether a successful entry counts in a conclusion. NULL: each does. */
     bool (*is_effective)(const struct sr_audit_event *event);
     enum sr_audit_mark mark; /* if set, only entries with it belong to the topic */
@@ -65,6 +67,12 @@ static const struct {
                              .query = {.operation = "policy,pending,index.create,index.drop"}},
     [REPORT_TOPIC_AUDIT_POLICY] = {.title = "Changes of the audit policy",
                                    .query = {.operation = "audit.replace"}},
+    /* Every search returns the takeovers, because they can show a gap. The query alone would also
+     * match the entries of what a restore has merged or deleted. */
+    [REPORT_TOPIC_TAKEOVERS] = {.title = "Restores, recoveries, and promotions",
+                                .query = {.operation = "restore,cluster.promotion"},
+                                .belongs = sr_audit_event_is_takeover,
+                                .needs_no_filter = true},
     [REPORT_TOPIC_LOGINS] = {.title = "Failed logins",
                              .query = {.operation = "auth.login,auth.sign_in", .only_denied = true},
                              .needs_no_filter = true},
@@ -210,6 +218,7 @@ static void classify_entry(void *arg, const struct sr_audit_entry *entry)
     for (unsigned topic = 0; topic < REPORT_TOPIC_COUNT; topic++) {
         struct sr_audit_query query = query_of(report, topic);
         if (is_searched(&query) && sr_audit_query_matches(&query, entry) &&
+            (topics[topic].belongs == NULL || topics[topic].belongs(&event)) &&
             (topics[topic].outcomes == NULL ||
              sr_audit_operations_match(topics[topic].outcomes, entry->fields[SR_AUDIT_OUTCOME])) &&
             (topics[topic].mark == SR_AUDIT_MARK_NONE ||
