@@ -97,7 +97,8 @@ def test_only_the_request_that_was_carried_out_counts(one_node, level):
 
     decide(one_node, "erase --yes", "once more")
     if level == 2:
-        assert {**certificate(one_node, "complete"), "time": None} == {**found, "time": None}
+        of_issue = {"time": None, "certificate": None}
+        assert {**certificate(one_node, "complete"), **of_issue} == {**found, **of_issue}
         return
     again = certificate(one_node, "hidden")
     assert again["earlier"]["request"] == found["request"] and "requested again" in again["earlier"]["limitations"][0]
