@@ -49,7 +49,7 @@ static void check_former_locations(struct report *report,
             report_not_verifiable(
                 report, "Delete the backups there, and record that with `strongroom erase wiped`.",
                 "Backups at the former target %s may hold readable values of erased subjects. "
-                "This report cannot inspect them.",
+                "The cluster does not track them.",
                 copy->name);
         }
     }
