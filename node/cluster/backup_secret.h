@@ -1,8 +1,9 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
  * Creates and rotates the backup secret, which encrypts and signs backups (decision 0018). A member
- * that has backups configured generates it. After a member is removed, the leader rotates it,
- * because the old secret is on that member's disk (decision 0041).
+ * that has backups configured generates it, or else the leader, if it must sign evidence. After a
+ * member is removed, the leader rotates it, because the old secret is on that member's disk
+ * (decision 0041).
  */
 #ifndef SR_NODE_CLUSTER_BACKUP_SECRET_H
 #define SR_NODE_CLUSTER_BACKUP_SECRET_H
