@@ -56,6 +56,8 @@
 #define SR_LEVEL_CONTINUED_FEEDS 2
 /* AlarmInfo.has_space_for_reads. */
 #define SR_LEVEL_SPACE_FOR_READS 2
+/* Manifests list the members (decision 0500). */
+#define SR_LEVEL_MANIFEST_MEMBERS 2
 
 /* Ends the error for a data directory or backup in a format from before the first release. */
 #define SR_OLD_FORMAT_HINT                                                                         \

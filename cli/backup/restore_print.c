@@ -51,6 +51,11 @@ static void print_steps(const struct sr_plan *plan)
 {
     char when[SR_RFC3339_CHARS];
     const Strongroom__Manifest *base = sr_plan_base(plan)->body;
+    for (size_t i = 0; plan->newest != NULL && i < plan->newest->body->n_members; i++) {
+        output_result(NULL, "%s%s%s", i == 0 ? "members      " : ", ",
+                      plan->newest->body->members[i]->name,
+                      i + 1 == plan->newest->body->n_members ? "\n" : "");
+    }
     output_result(NULL, "reaches      revision %" PRId64 " of %s\n", plan->newest_revision,
                   sr_rfc3339_text(plan->newest_ms, when));
     output_result(json_pack("{ss sI sI sI}", "type", "plan", "sequence", (json_int_t)base->sequence,

@@ -8,8 +8,8 @@
  *
  *   1. Survey the members, which means to collect their statuses.
  *   2. Let node/failover/plan.h choose the next step from those.
- *   3. Before the first call, get the operator's consent to the losses: the reasons why the new
- *      cluster may lack changes of access that a backup target has.
+ *   3. Before the first call, get the operator's consent to the losses: later writes that a
+ *      member or the backups have, and the reasons why the new cluster may lack changes of access.
  *   4. Run the step, and start over, until the new voters have caught up.
  *
  * The standbys store all progress, and verify each step. So the command can be interrupted and run
@@ -50,6 +50,7 @@ struct promote {
     struct sr_arena arena;    /* of the current step */
     struct losses losses;     /* that the operator has accepted */
     uint64_t consent_cluster; /* for a promotion of this cluster; 0: there is no consent yet */
+    uint64_t consent_index;   /* the end of its source's log at that time */
     uint64_t limit_ms;        /* when the run times out, since the start */
     /* The number of standbys that a cancellation has returned to their leader. */
     size_t attached;
@@ -141,16 +142,22 @@ static int call_members(struct promote *promote, const struct sr_failover_step *
  * cluster, so it only reports its losses.
  *
  * Consent holds for one cluster. With --new-source, a run can also promote the cluster that it has
- * just created, from another source with other losses. */
+ * just created, from another source with other losses. And if the source fails before the decision,
+ * the one that replaces it may have a shorter log, and so lose more. */
 static struct survey_peer *source_to_query(struct promote *promote,
                                            const struct sr_failover_step *step)
 {
     if (step->action != SR_FAILOVER_CALL || step->request.decision == NULL ||
-        promote->run.is_rehearsal || promote->consent_cluster == step->request.cluster_id) {
+        promote->run.is_rehearsal) {
         return NULL;
     }
     struct survey_peer *source = survey_peer(&promote->survey, step->request.decision->voters[0]);
-    return source != NULL && source->status != NULL ? source : NULL;
+    if (source == NULL || source->status == NULL) {
+        return NULL;
+    }
+    bool has_consent = promote->consent_cluster == step->request.cluster_id &&
+                       source->status->last_index >= promote->consent_index;
+    return has_consent ? NULL : source;
 }
 
 /* Gets the losses from @source, and the operator's consent to them. Replaces @step by a wait if it
@@ -167,18 +174,26 @@ static int get_consent(struct promote *promote, struct survey_peer *source,
                                           .reason = "the source is reading the backup targets"};
         return EXIT_DONE;
     }
+    struct promote_comparison comparison =
+        promote_compare(&promote->survey.result, &promote->run, source->status, response);
+    /* An interrupted run has already promoted this source. It is now compared with its own
+     * followers, whose writes are not lost. */
+    if (source->status->header->cluster_id != step->request.cluster_id) {
+        comparison.lost_revisions = 0;
+    }
     uint64_t prompted_ms = sr_clock_monotonic_ms();
-    if (promote_get_consent(&promote->losses, response, option_text(ctx, "--accept", NULL),
+    if (promote_get_consent(&promote->losses, &comparison, option_text(ctx, "--accept", NULL),
                             &ctx->err) != SR_OK) {
         return output_failure(ctx->command, EXIT_FAILED, "see docs/operations/failover.md", "%s",
                               ctx->err.text);
     }
     promote->consent_cluster = step->request.cluster_id;
+    promote->consent_index = source->status->last_index;
     /* The time that the operator has spent at the prompt does not count toward the timeout. */
     promote->limit_ms += sr_clock_monotonic_ms() - prompted_ms;
     /* The standbys accept only recent statuses, and those in the request may have become too old
      * during the prompt. So the step is planned again after another survey. */
-    if (response->n_losses > 0) {
+    if (promote->losses.count > 0) {
         *step = (struct sr_failover_step){.action = SR_FAILOVER_WAIT, .reason = step->reason};
     }
     return EXIT_DONE;
@@ -422,7 +437,8 @@ const struct command promote_commands[] = {
         "fail over: make the standbys of a region a new cluster",
         "Turns the standbys of a region into a new cluster, in place, after the primary region is "
         "lost. It continues from the most advanced standby, and prints the last revision that it "
-        "has. It also takes any later users, holds, and erasures from the backups. Members of the "
+        "has. It also takes any later users, holds, and erasures from the backups. If a member or "
+        "the backups have later writes, it requires your consent to lose them. Members of the "
         "old cluster stop for good when they learn of the new one. If the "
         "command is interrupted, run it again.\n"
         "Needs no quorum. The client certificate must be in cluster.failover_operators.",

@@ -2,8 +2,8 @@
  *
  * Shows what a promotion would lose, without changing any member.
  *
- * The promoted cluster would continue the log of one standby, the source. This file compares the
- * source's revision with the highest that any other member or the backups are known to have. It
+ * The promoted cluster would continue the log of one standby, the source. This file shows how it
+ * compares with the other members and the backups (promote_losses.h). It
  * also lets the source read the backup targets for later changes of access, which a promotion would
  * merge. Finally, it runs the planner of the real command, so that both report the same obstacles.
  *
@@ -22,33 +22,11 @@
 #define SETTLED_MS 3600000
 #define PAUSE_MS   50
 
-struct loss {
-    const sr_failover_status *source;
-    uint64_t unapplied;      /* entries of its log after its revision; a promotion keeps them */
-    int64_t member_revision; /* the highest that a member has applied */
-    int64_t backup_revision; /* 0: unknown */
-    int64_t revisions;       /* how far the higher of those two is ahead of the source */
-    const Strongroom__V1__FailoverReadResponse *backups;
-};
-
-static int64_t larger(int64_t a, int64_t b)
+/* Returns the number of entries in the log of @source after its revision. A promotion keeps them.
+ */
+static uint64_t unapplied_entries(const sr_failover_status *source)
 {
-    return a > b ? a : b;
-}
-
-static struct loss loss_of(const struct sr_failover_survey *survey,
-                           const sr_failover_status *source)
-{
-    struct loss loss = {.source = source, .unapplied = source->last_index - source->applied_index};
-    for (size_t i = 0; i < survey->count; i++) {
-        const sr_failover_status *status = survey->statuses[i];
-        /* Revisions jump at a promotion, so only those of one cluster can be compared. */
-        if (status->header->cluster_id == source->header->cluster_id) {
-            loss.member_revision = larger(loss.member_revision, status->revision);
-            loss.backup_revision = larger(loss.backup_revision, status->backed_up_revision);
-        }
-    }
-    return loss;
+    return source->last_index - source->applied_index;
 }
 
 /* Returns why the command would not promote if the members stayed as they are, or NULL. The result
@@ -75,15 +53,15 @@ static const char *find_obstacle(struct sr_failover_survey survey, struct sr_fai
     return NULL;
 }
 
-static void print_text(const struct loss *loss, const char *name, const char *time,
+static void print_text(const struct promote_comparison *loss, const char *name, const char *time,
                        const char *obstacle)
 {
     int64_t revision = loss->source->revision;
     printf("source         %s\nlast revision  %" PRId64 ", written at %s\n", name, revision, time);
-    if (loss->unapplied > 0) {
+    if (unapplied_entries(loss->source) > 0) {
         printf("               its log has %" PRIu64
                " more entries, which are kept, and may reduce the loss\n",
-               loss->unapplied);
+               unapplied_entries(loss->source));
     }
     printf("members        revision %" PRId64 " (%+" PRId64 ")\n", loss->member_revision,
            loss->member_revision - revision);
@@ -95,22 +73,13 @@ static void print_text(const struct loss *loss, const char *name, const char *ti
     }
     printf("lost           %" PRId64
            " known revisions, and any that only unreachable members have\n",
-           loss->revisions);
+           loss->lost_revisions);
     printf("merged         %" PRIu64 " later changes of access from the backups\n",
            loss->backups->rows);
     /* Adding a loss prints it, in the same form as in a real run. */
     struct losses printed = {0};
-    for (size_t i = 0; i < loss->backups->n_losses; i++) {
-        losses_add(&printed, loss->backups->losses[i]->detail, "%s",
-                   loss->backups->losses[i]->text);
-    }
+    promote_list_losses(&printed, loss);
     losses_close(&printed);
-    if (loss->member_revision > revision) {
-        printf("A member is ahead: a recovery from its disk takes longer, but loses less.\n");
-    }
-    if (loss->backup_revision > revision) {
-        printf("The backups are ahead: a restore takes longer, but may lose less.\n");
-    }
     printf("Nothing was changed. A promotion would %s%s.\n",
            obstacle != NULL ? "not proceed: " : "proceed", obstacle != NULL ? obstacle : "");
 }
@@ -130,14 +99,22 @@ read_backups(struct survey_peer *source, uint64_t run_id, uint64_t timeout_ms)
     return response;
 }
 
-static json_t *losses_json(const Strongroom__V1__FailoverReadResponse *backups)
+static void append_loss(json_t *list, const char *text, const char *detail)
+{
+    json_t *loss = json_object();
+    sr_json_set_text(loss, "text", text);
+    sr_json_set_text(loss, "detail", detail);
+    json_array_append_new(list, loss);
+}
+
+static json_t *losses_json(const struct promote_comparison *loss)
 {
     json_t *list = json_array();
-    for (size_t i = 0; i < backups->n_losses; i++) {
-        json_t *loss = json_object();
-        sr_json_set_text(loss, "text", backups->losses[i]->text);
-        sr_json_set_text(loss, "detail", backups->losses[i]->detail);
-        json_array_append_new(list, loss);
+    for (size_t i = 0; i < loss->backups->n_losses; i++) {
+        append_loss(list, loss->backups->losses[i]->text, loss->backups->losses[i]->detail);
+    }
+    if (loss->lost_revisions > 0) {
+        append_loss(list, loss->later_writes.text, loss->later_writes.detail);
     }
     return list;
 }
@@ -155,22 +132,21 @@ int promote_dry_run(struct survey *survey, struct sr_failover_run *run, uint64_t
                               "see docs/operations/failover.md", "%s",
                               obstacle != NULL ? obstacle : "the decided source does not respond");
     }
-    struct loss loss = loss_of(&survey->result, source);
     struct survey_peer *peer = survey_peer(survey, source->header->member_id);
     const char *name = peer->name;
-    loss.backups = read_backups(peer, run->random, timeout_ms);
-    if (loss.backups == NULL) {
+    const Strongroom__V1__FailoverReadResponse *backups =
+        read_backups(peer, run->random, timeout_ms);
+    if (backups == NULL) {
         return output_failure(survey->remote->command, EXIT_FAILED, "see the log of that standby",
                               "%s has not read the backup targets: %s", name, peer->err.text);
     }
-    /* The statuses have only the revision in the last heartbeat, which later backups can exceed. */
-    loss.backup_revision = larger(loss.backup_revision, loss.backups->backup_revision);
-    loss.revisions = larger(loss.member_revision, loss.backup_revision) - source->revision;
+    struct promote_comparison loss = promote_compare(&survey->result, run, source, backups);
     if (obstacle == NULL && loss.backups->revokes_caller) {
         obstacle = PROMOTE_REVOKED_TEXT;
     }
     /* A rehearsal is an exercise that stops no other cluster, so it needs no consent. */
-    if (obstacle == NULL && loss.backups->n_losses > 0 && !run->is_rehearsal) {
+    if (obstacle == NULL && (backups->n_losses > 0 || loss.lost_revisions > 0) &&
+        !run->is_rehearsal) {
         obstacle = "its losses need your consent";
     }
     char time[SR_RFC3339_CHARS];
@@ -182,10 +158,10 @@ int promote_dry_run(struct survey *survey, struct sr_failover_run *run, uint64_t
     output_object(json_pack(
         "{ss ss sI ss sI sI so sI sI so ss?}", "region", run->region, "source", name,
         "last_revision", (json_int_t)source->revision, "last_revision_time", time,
-        "unapplied_entries", (json_int_t)loss.unapplied, "member_revision",
+        "unapplied_entries", (json_int_t)unapplied_entries(source), "member_revision",
         (json_int_t)loss.member_revision, "backup_revision",
         loss.backup_revision > 0 ? json_integer(loss.backup_revision) : json_null(),
-        "lost_revisions", (json_int_t)loss.revisions, "merged", (json_int_t)loss.backups->rows,
-        "losses", losses_json(loss.backups), "obstacle", obstacle));
+        "lost_revisions", (json_int_t)loss.lost_revisions, "merged", (json_int_t)loss.backups->rows,
+        "losses", losses_json(&loss), "obstacle", obstacle));
     return EXIT_DONE;
 }

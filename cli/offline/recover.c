@@ -29,6 +29,7 @@
 #include "base/tree.h"
 #include "cli/core/command.h"
 #include "cli/offline/takeover.h"
+#include "cli/offline/takeover_members.h"
 #include "cli/offline/work_dir.h"
 #include "cli/util/output.h"
 #include "cli/util/progress.h"
@@ -42,6 +43,7 @@
 #include "storage/mvcc/view.h"
 #include "storage/state/backup/backups.h"
 #include "storage/state/cluster/cluster.h"
+#include "storage/state/cluster/expected_members.h"
 #include "storage/state/policy/policy_state.h"
 
 struct recover {
@@ -176,6 +178,15 @@ static int read_control_rows(struct sr_store *store, struct sr_buf *out, struct 
     return sr_control_read(view, 0, out, err);
 }
 
+static int plan_members(struct recover *recover, const Strongroom__Membership *membership,
+                        uint64_t written_ms)
+{
+    struct sr_expected_members members;
+    sr_expected_members(membership, written_ms, &members);
+    return takeover_plan_members(recover->config, (struct old_members){members.list, members.count},
+                                 &recover->takeover.losses, &recover->err);
+}
+
 static int survey_and_plan(struct recover *recover, const struct takeover_parent *parent)
 {
     struct takeover *takeover = &recover->takeover;
@@ -233,6 +244,7 @@ static int plan_takeover(struct recover *recover, const struct sr_recovery_sourc
         takeover_rehearse(takeover, recover->config, &parent);
         return SR_OK;
     }
+    SR_TRY(plan_members(recover, membership, best->written_ms));
     /* The new cluster has the contents of the backups that this disk has recorded. It also lacks
      * whatever the parent's own takeover has missed, which may be a legal hold, so that flag is
      * passed on. */

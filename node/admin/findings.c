@@ -72,6 +72,9 @@ SR_FINDING_KIND(member_unclaimed, SR_WARNING,
                 "install and start its node, or run `strongroom member remove`");
 SR_FINDING_KIND(member_reserved, SR_WARNING,
                 "start its node with an empty data directory; see docs/operations/disaster.md");
+SR_FINDING_KIND(member_missing, SR_WARNING,
+                "add its node as in docs/operations/rebuild.md; if it is retired, run `strongroom "
+                "member add` and then `member remove` for it");
 SR_FINDING_KIND(member_rolled_back, SR_WARNING,
                 "wait until it has caught up; see docs/operations/rollback.md");
 SR_FINDING_KIND(
@@ -310,8 +313,14 @@ static void check_members(const struct sr_admin_options *node, const struct sr_a
         check_member(node, view, membership->members[i], findings);
     }
     for (size_t i = 0; i < membership->n_reserved; i++) {
-        add_if(findings, sr_clock_wall_ms() < membership->reserved_until_ms, &member_reserved,
-               membership->reserved[i]->name, "has not claimed its reserved member slot");
+        /* The cluster lacks the node even after its slot has expired, and may have only one copy of
+         * the data. */
+        bool is_open = sr_clock_wall_ms() < membership->reserved_until_ms;
+        const char *name = membership->reserved[i]->name;
+        add_if(findings, is_open, &member_reserved, name,
+               "has not claimed its reserved member slot");
+        add_if(findings, !is_open, &member_missing, name,
+               "has not joined, and its reserved member slot has expired");
     }
     if (view->has_zones) {
         struct sr_zone_member zones[SR_MEMBERS_MAX];

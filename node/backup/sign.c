@@ -15,6 +15,7 @@
 #include "storage/state/audit/audit.h"
 #include "storage/state/backup/remainder.h"
 #include "storage/state/cluster/cluster.h"
+#include "storage/state/cluster/expected_members.h"
 
 /* Link to all full backups at the target, except the previous one, which has a field of its own. */
 static void fill_kept(const struct attempt *attempt, uint64_t previous,
@@ -178,6 +179,13 @@ static int sign(struct attempt *attempt, struct sr_manifest_builder *builder,
     if (attempt->job->kind != SR_ARCHIVE_INCREMENTAL && incrementals != NULL &&
         level >= SR_LEVEL_LISTING_HINTS) {
         manifest.incremental_sequence = incrementals->last_sequence;
+    }
+    SR_SHARED const Strongroom__Membership *membership = sr_store_membership(context->store);
+    struct sr_expected_members members;
+    if (level >= SR_LEVEL_MANIFEST_MEMBERS) {
+        sr_expected_members(membership, attempt->finished_ms, &members);
+        manifest.members = members.list;
+        manifest.n_members = members.count;
     }
     return sr_manifest_sign(&manifest, secret->signing_seed, &attempt->manifest,
                             attempt->manifest_sha256, err);

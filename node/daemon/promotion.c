@@ -151,6 +151,8 @@ static void pack_later_rows(struct sr_later_rows *later, struct sr_buf *out)
     }
     response.rows = sr_control_change_count(sr_buf_bytes(&later->changes.rows));
     response.backup_revision = later->parent_revision;
+    response.backup_index = later->parent_index;
+    response.backup_term = later->parent_term;
     response.losses = list;
     response.n_losses = later->loss_count;
     sr_buf_clear(out);

@@ -35,8 +35,7 @@
  * limited, because a listed machine may have been stolen. */
 #define SR_RESERVED_HOURS 24
 #define SR_CREATE_JOIN_HINT                                                                        \
-    "the other nodes of cluster.members join it if they start with an empty data_dir within 24 "   \
-    "hours"
+    "the other nodes join it if they start with an empty data_dir within 24 hours"
 
 /* The records that the new cluster has. */
 struct sr_create_history {

@@ -150,8 +150,8 @@ static int create_directory(struct sr_restore *restore, struct sr_restored *ret,
     struct sr_restored created = {0};
     struct sr_store_point point = {0};
     const struct sr_plan *plan = restore->plan;
-    /* Backups have no membership. This one only passes on the mark of a rehearsal, which keeps all
-     * members of the new cluster from writing to the real targets. */
+    /* The old membership is not restored. This one only passes on the mark of a rehearsal, which
+     * keeps all members of the new cluster from writing to the real targets. */
     Strongroom__Membership previous = STRONGROOM__MEMBERSHIP__INIT;
     Strongroom__Rehearsal rehearsal = describe_rehearsal(restore);
     previous.rehearsal = restore->rehearsal_ms != 0 ? &rehearsal : NULL;

@@ -205,6 +205,8 @@ static void read_targets(struct search *search, const struct sr_reader_parent *p
     for (const struct sr_reader_item *item = reader->items; item != NULL; item = item->next) {
         if (item->is_of_parent && item->read.fetched.revision > search->result->parent_revision) {
             search->result->parent_revision = item->read.fetched.revision;
+            search->result->parent_index = item->read.fetched.index;
+            search->result->parent_term = item->read.fetched.term;
         }
     }
     for (size_t i = 0; i < reader->target_count; i++) {

@@ -55,6 +55,8 @@ struct sr_later_rows {
      * new cluster must continue above it. */
     int64_t shown_revision;
     int64_t parent_revision; /* likewise, but only in the backups of the standby's own cluster */
+    uint64_t parent_index;   /* the log entry at which those backups end */
+    uint64_t parent_term;
     /* The revocation IDs (node/net/tls_revoked.h) in the rows, each a u64. They are listed even if
      * the rows were too many, because a revoked certificate must not promote the standbys. */
     struct sr_buf revoked;

@@ -15,6 +15,7 @@
 #include "proto/generation.h"
 #include "proto/level.h"
 #include "proto/limits.h"
+#include "proto/member.h"
 #include "proto/message.h"
 #include "storage/encryption/curves.h"
 #include "storage/encryption/signed.h"
@@ -223,6 +224,17 @@ static int check_predecessor(const Strongroom__Manifest *manifest, struct sr_err
     return is_valid ? SR_OK : invalid(err, "invalid link to the backups of its predecessor");
 }
 
+/* A restore prints the members, and may copy them into its membership. */
+static int check_members(const Strongroom__Manifest *manifest, struct sr_err *err)
+{
+    for (size_t i = 0; i < manifest->n_members; i++) {
+        if (i == SR_MEMBERS_MAX || !sr_is_member(manifest->members[i], false)) {
+            return invalid(err, "invalid list of members");
+        }
+    }
+    return SR_OK;
+}
+
 /* SR_INVALID, with what is wrong. */
 static int validate_manifest(const Strongroom__Manifest *manifest, struct sr_err *err)
 {
@@ -232,6 +244,7 @@ static int validate_manifest(const Strongroom__Manifest *manifest, struct sr_err
     SR_TRY(check_hashes(manifest, err));
     SR_TRY(check_links(manifest, err));
     SR_TRY(check_predecessor(manifest, err));
+    SR_TRY(check_members(manifest, err));
     return check_previous_keys(manifest, err);
 }
 

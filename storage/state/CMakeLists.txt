@@ -15,7 +15,7 @@ strongroom_library(sr_state
         subject/erasure_state.c subject/subject_command.c subject/subject_result.c
         blob/format.c blob/garbage.c blob/read.c blob/source.c blob/upload.c
         cluster/alarm_commands.c cluster/cluster_command.c cluster/cluster_response.c cluster/member_commands.c
-        cluster/membership.c cluster/membership_builder.c cluster/membership_check.c cluster/repair_commands.c
+        cluster/membership.c cluster/expected_members.c cluster/membership_builder.c cluster/membership_check.c cluster/repair_commands.c
         backup/backup_command.c backup/backup_secret.c backup/backup_window.c backup/catalog.c backup/catalog_query.c
         backup/catalog_builder.c backup/claim_commands.c backup/series.c backup/stored_commands.c
         backup/predecessor.c backup/protection.c backup/remainder.c backup/successor.c backup/summary.c backup/used_targets.c

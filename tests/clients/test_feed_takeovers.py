@@ -270,6 +270,7 @@ def test_an_uncommitted_write_does_not_pass_for_the_one_that_replaced_it(tmp_pat
         failover.lose(followers)
 
         if takeover == "recovery":
+            leader.listed = cluster.founders
             cluster.nodes, source = [leader], recovering.RecoverySource(leader)
             recovering.move(leader, "recovered")
             recover_from(cluster, leader, source)

@@ -177,6 +177,7 @@ class Node:
     def __init__(self, cluster, name, zone, region=None, standby=False):
         self.cluster = cluster
         self.join = None  # cluster.join, for a node that is not an initial member
+        self.listed = None  # the nodes in its cluster.members; None: the initial members among Cluster.nodes
         self.name = name
         self.zone = zone
         self.region = region
@@ -276,7 +277,7 @@ class Node:
 
     def cluster_config(self):
         """Returns the cluster section: all initial members, or only this node and its join settings."""
-        nodes = [self] if self.join else [node for node in self.cluster.nodes if not node.join]
+        nodes = [self] if self.join else self.listed or [node for node in self.cluster.nodes if not node.join]
         members = [
             {
                 "name": node.name,
@@ -422,6 +423,7 @@ class Cluster:
         self.top_level = {}  # settings outside the sections
         self.raft = {}
         self.has_started = False
+        self.founders = []  # the initial members at the first call of start
         self.permits_bootstrap = True  # False: Node.start never gives that permission
         self.policy_changes = {}  # not applied yet, by dotted names; None: the default
         self.client = client or {}
@@ -452,6 +454,7 @@ class Cluster:
     def start(self):
         """Returns when the cluster is completely set up, and all members have caught up. A test of startup itself
         starts the nodes instead."""
+        self.founders = self.founders or [node for node in self.nodes if not node.join]
         for node in self.nodes:
             node.start()
         self.wait_ready()

@@ -9,7 +9,7 @@ import subprocess
 import time
 
 from harness import messages
-from harness.backup.takeover import digest_of
+from harness.backup.takeover import LATER_WRITES, digest_of, losses
 from harness.cluster import WAIT_TIMEOUT_S, wait_for
 
 STATUS, PROPOSAL, DECISION, APPROVAL = range(4)  # enum sr_statement_kind
@@ -24,7 +24,8 @@ def second_certificate(cluster, name="approver"):
 
 def promote(cluster, *options, nodes=None, client="failover", loss=None):
     """Runs `strongroom takeover promote` at the standbys, or at nodes, and returns its result. Adds a second certificate
-    if an option needs one. With loss, the command must first list a loss with that text, which is then accepted."""
+    if an option needs one. With loss, the command must first list a loss with that text, which is then accepted. The loss
+    of later writes is always accepted, because whether a lagging standby has it can depend on timing."""
     if {"--force", "--i-know-they-are-gone"} & set(options) and "--second-cert" not in options:
         options += second_certificate(cluster)
 
@@ -42,7 +43,10 @@ def promote(cluster, *options, nodes=None, client="failover", loss=None):
             check=check,
         )
 
-    done = run("--accept", digest_of(run(check=False), loss)) if loss else run()
+    done = run(check=False)
+    assert not loss or any(loss in text for text in losses(done)), done.stdout + done.stderr
+    if done.returncode != 0:
+        done = run("--accept", digest_of(done, loss or LATER_WRITES, LATER_WRITES))
     return json.loads(done.stdout.splitlines()[-1])
 
 

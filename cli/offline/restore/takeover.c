@@ -15,6 +15,7 @@
 
 #include "cli/offline/restore/losses.h"
 #include "cli/offline/restore/restore.h"
+#include "cli/offline/takeover_members.h"
 #include "cli/util/output.h"
 #include "cli/util/progress.h"
 #include "proto/level.h"
@@ -189,6 +190,16 @@ static void list_plan_losses(struct restore *restore)
     }
 }
 
+/* The machines do not go back in time with --at, so the newest backup counts. But an intruder may
+ * have added a member to a cluster that is distrusted. */
+static int plan_members(struct restore *restore)
+{
+    const Strongroom__Manifest *newest = restore->plan->newest->body;
+    bool is_distrusted = sr_trust_excludes(&restore->takeover.reader.trust, newest->cluster_id);
+    struct old_members old = {newest->members, is_distrusted ? 0 : newest->n_members};
+    return takeover_plan_members(restore->config, old, &restore->takeover.losses, &restore->err);
+}
+
 static int survey_targets(struct restore *restore)
 {
     const struct sr_plan *plan = restore->plan;
@@ -212,6 +223,7 @@ static int survey_targets(struct restore *restore)
         takeover_rehearse(&restore->takeover, restore->config, &restore->parent);
         return SR_OK;
     }
+    SR_TRY(plan_members(restore));
     return takeover_survey(&restore->takeover, restore->config, &restore->destination,
                            &restore->parent, &restore->err);
 }

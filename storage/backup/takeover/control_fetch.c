@@ -311,6 +311,7 @@ void sr_fetched_backups_of(const struct sr_plan *plan, struct sr_fetched_backups
 {
     describe_names(plan, plan->cluster_id, ret);
     ret->index = plan->newest->body->index;
+    ret->term = plan->newest->body->term;
     ret->revision = plan->newest->body->until_revision;
     const Strongroom__Manifest *newest = plan->newest->body;
     ret->missing_count = 0;

@@ -69,6 +69,7 @@ struct sr_fetched_backups {
     size_t digest_count;
     /* The log index of the latest state in them. A second fetch passes it as skipped_index. */
     uint64_t index;
+    uint64_t term; /* of that log entry */
     /* The caller looks up this revision and its commit time in its own history, to determine
      * whether it also has the records. Another history can reuse the revision alone. */
     int64_t revision;                           /* likewise */

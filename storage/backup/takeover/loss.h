@@ -162,7 +162,23 @@
       "%" PRIu64 " records are not restored, because the subject keys of the distrusted cluster"   \
       " show them as erased",                                                                      \
       "check that those erasures were requested")                                                  \
+    /* The configuration lists other nodes than the source has. */                                 \
+    X(UNKNOWN_MEMBER, false,                                                                       \
+      "%s at %.200s is in cluster.members, but was not a member: it can join, and then receives "  \
+      "all data",                                                                                  \
+      "if that machine is retired, delete it from cluster.members")                                \
+    X(OMITTED_MEMBER, false,                                                                       \
+      "%s at %.200s was a member, but is not in cluster.members: the new cluster does not "        \
+      "expect it",                                                                                 \
+      "add it to cluster.members, unless it must not return")                                      \
     /* Only a promotion has these. It announces nothing in advance, and has no recovery key. */    \
+    X(STANDBY_BEHIND, false,                                                                       \
+      "a member or the backups have later writes, up to revision %" PRId64 ": they are not "       \
+      "included",                                                                                  \
+      "to keep them, recover from that member's disk, or restore from the backups")                \
+    X(STANDBY_FALLING_BEHIND, false,                                                               \
+      "a member or the backups have later writes: they are not included",                          \
+      "to keep them, let the standbys catch up, and use a switchover")                             \
     X(STANDBY_UNREACHABLE, true,                                                                   \
       "%.300s cannot be read: any later changes of users, the policy, holds, and erasures there"   \
       " are not included, and a takeover that is announced there stops the new cluster later",     \

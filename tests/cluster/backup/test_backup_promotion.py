@@ -118,8 +118,9 @@ def test_backups_and_erasures_continue_after_a_promotion(deployment):
     )
 
     shutil.rmtree(standby.data_dir)
+    standby.standby = False
+    standby.write_config()  # without the old voters, which are no longer members
     assert deployment.restore().returncode == 0
-    standby.standby = False  # its configuration now lists no other member
     assert records(deployment.start()) == {b"person/2/notes": b"notes of 2", b"person/3/notes": b"notes of 3"}
     wait_for(
         lambda: {f"{backup.cluster_id:016x}" for backup in catalog(standby).inherited} == {old, new},

@@ -139,6 +139,8 @@ def test_the_backups(released):
     shutil.rmtree(node.data_dir)
     source = ["--from", f"file://{released.dir}/backups", "--recovery-key", released.dir / "recovery.key"]
     run(released, "backup", "verify", *source)
+    # The node had joined as a standby. Backups of level 1 list no members, so the configuration must.
+    node.config_path.write_text(re.sub(r" +(join: .*|role: standby)\n", "", node.config_path.read_text()))
     # The policy in the backup names the target where the archive was made.
     restored = accept_losses(
         run(released, "backup", "restore", *source, "--config", node.config_path, check=False), "cannot be read"

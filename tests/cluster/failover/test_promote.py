@@ -16,7 +16,7 @@ from harness import messages
 from harness.admin import wait_durable
 from harness.audit import cluster as audit
 from harness.backup.recover import RecoverySource, add, move, recover
-from harness.backup.takeover import JUST_STOPPED, accept_losses
+from harness.backup.takeover import JUST_STOPPED, UNKNOWN_MEMBER, accept_losses
 from harness.backup.witnesses import unwitnessed
 from harness.cluster import STRONGROOM, Cluster, wait_for
 from harness.command import cli_json
@@ -353,4 +353,4 @@ def test_recovery_does_not_choose_between_a_cluster_and_its_successor(make):
     done = recover(cluster, new, sources)
     assert done.returncode == 1 and "belongs to another cluster" in done.stderr
     assert result["cluster"] in done.stdout and result["from_cluster"] in done.stdout
-    assert accept_losses(recover(cluster, new, sources[1:]), JUST_STOPPED).returncode == 0
+    assert accept_losses(recover(cluster, new, sources[1:]), JUST_STOPPED, UNKNOWN_MEMBER).returncode == 0

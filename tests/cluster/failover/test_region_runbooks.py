@@ -12,7 +12,7 @@ from harness import members
 from harness.admin import wait_durable
 from harness.backup.disasters import recover, rejoin, restore, undo_takeover
 from harness.backup.restore import BackedUpCluster
-from harness.backup.takeover import wait_announced
+from harness.backup.takeover import LATER_WRITES, losses, wait_announced
 from harness.cluster import wait_for
 from harness.erasure.cluster import PATTERN, erase, put, record_wipes, records, wait_complete
 from harness.failover import (
@@ -251,7 +251,7 @@ def test_the_operator_chooses_if_another_region_is_ahead(make):
     assert "--region. It is third" in promote(cluster, "--dry-run", nodes=[s1])["obstacle"]
     assert "--region. It is third" in rejected_promotion(cluster, nodes=[s1])
     plan = promote(cluster, "--dry-run", "--region", "secondary", nodes=[s1])
-    assert plan["obstacle"] is None, plan
+    assert plan["obstacle"] == "its losses need your consent" and plan["lost_revisions"] >= 1, plan
     promote(cluster, "--region", "third", nodes=[s1])
     for node in s1, s2:
         cluster.strongroom("member", "wait", node.name, nodes=[s3])
@@ -310,7 +310,7 @@ def test_check_rejects_a_layout_in_which_a_runbook_would_fail(make):
     assert '"primary" is not in backup.allowed_regions' in n1.run_once("--check").stderr
 
 
-def test_a_dry_run_compares_the_source_with_the_backups(make):
+def test_a_promotion_needs_consent_to_lose_writes_that_the_backups_have(make):
     deployment = make(["primary"], ["secondary"])
     cluster, (n1, s1) = deployment.cluster, deployment.nodes
     cluster.start()
@@ -327,6 +327,52 @@ def test_a_dry_run_compares_the_source_with_the_backups(make):
     wait_for(lambda: step(s1, "Status").backed_up_revision, "the standby to read the target")
     plan = promote(cluster, "--dry-run")
     assert (plan["source"], plan["last_revision"], plan["backup_revision"]) == ("s1", kept, last)
-    assert (plan["lost_revisions"], plan["obstacle"]) == (2, None)
-    assert "The backups are ahead" in cluster.strongroom("cluster", "promote", "--dry-run", client="failover").stdout
+    assert (plan["lost_revisions"], plan["obstacle"]) == (2, "its losses need your consent")
+    rejected = cluster.strongroom("takeover", "promote", client="failover", check=False)
+    assert losses(rejected) == [loss["text"] for loss in plan["losses"]] and f"revision {last}:" in losses(rejected)[0]
+    assert rejected.returncode == 1 and "use `takeover restore`" in rejected.stdout
     assert step(s1, "Status").round == 0
+    promote(cluster, loss=LATER_WRITES)
+    assert records(s1) == {b"a": b"1"}
+
+
+def test_a_promotion_needs_consent_to_lose_writes_that_a_running_member_has(make):
+    deployment = make(["primary"] * 2, ["secondary"])
+    cluster, (n1, n2, s1) = deployment.cluster, deployment.nodes
+    for node in cluster.nodes:
+        node.backup = None  # so that only a member has the write
+        node.write_config()
+    cluster.start()
+    put(n1, b"a", b"1")
+    replicate(cluster, [s1])
+    assert s1.stop() == 0
+    last = put(n1, b"a", b"2")
+    n2.kill()
+    wait_leaderless([n1])  # or the standby would catch up
+    s1.start()
+    wait_leaderless([s1])
+    rejected = cluster.strongroom("takeover", "promote", nodes=[s1], client="failover", check=False)
+    assert rejected.returncode == 1 and f"up to revision {last}:" in losses(rejected)[0], rejected.stdout
+    assert "use `takeover recover`" in rejected.stdout and step(s1, "Status").round == 0
+    promote(cluster, nodes=[s1], loss=LATER_WRITES)
+    assert records(s1) == {b"a": b"1"}
+
+
+def test_entries_that_the_source_has_not_applied_are_no_loss(make):
+    deployment = make(["primary"], ["secondary"])
+    cluster, (n1, s1) = deployment.cluster, deployment.nodes
+    cluster.start()
+    deployment.wait_backed_up()
+    replicate(cluster)
+    wait_durable(s1)
+    put(n1, b"a", b"1")
+    deployment.wait_backed_up()
+    replicate(cluster)
+    index = step(n1, "Status").last_index
+    wait_for(lambda: step(s1, "Status").last_index >= index, "the standby's log")
+    lose([n1, s1])
+    s1.start()  # from its last flush, which usually precedes the write
+    wait_leaderless([s1])
+    wait_for(lambda: "running cluster" not in (promote(cluster, "--dry-run")["obstacle"] or ""), "the last heartbeat")
+    cluster.strongroom("takeover", "promote", client="failover")
+    assert records(s1) == {b"a": b"1"}

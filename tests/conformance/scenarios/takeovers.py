@@ -140,6 +140,7 @@ class Takeovers:
             deployment.end()
             del proxy.rules["put"]
             cluster.nodes = [first]
+            first.write_config()  # without the standby that was replaced
             shutil.rmtree(first.data_dir)
             open_puts["care/disaster"] = client.start("put", key="care/disaster", value=b"", timeout_ms=OUTAGE_MS)
             done = deployment.restore("--at", str(fork))

@@ -9,6 +9,13 @@ from harness.cluster import wait_for
 from harness.runbook import Runbook
 
 
+def list_later_members(deployment, first):
+    """The configuration of an initial member lacks the nodes that have joined, which a takeover would list as a loss."""
+    if not first.join and any(node.join for node in deployment.nodes):
+        first.listed = list(deployment.nodes)
+        first.write_config()
+
+
 def restore(deployment, first):
     """The machines come back empty and start by themselves, before the operator follows the runbook."""
     lost = first.stored_cluster_id()
@@ -38,6 +45,7 @@ def recover(deployment, first):
         node.kill()
     old = first.data_dir.rename(first.dir / "old")
     recovering.backdate(old)
+    list_later_members(deployment, first)
     Runbook(
         deployment.cluster,
         "lost-quorum",
@@ -56,7 +64,7 @@ def rejoin(deployment, first):
     for node in deployment.nodes:
         if node is not first:
             shutil.rmtree(node.data_dir)
-            if node.join:  # it has no reserved slot
+            if node.join:  # it may have no reserved slot
                 wait_for(lambda: deployment.cluster.can_read(first), f"{first.name} to serve")
                 deployment.cluster.strongroom("node", "rebuild", "--config", node.config_path, nodes=[first])
             node.start()
@@ -71,6 +79,7 @@ def undo_takeover(deployment, old_members):
     sources[0].data_dir = first.data_dir.rename(first.dir / "old")
     for source in sources:
         recovering.backdate(source.data_dir)
+    list_later_members(deployment, first)
     rejected = recovering.recover(deployment.cluster, first, sources, "--takeover-key", deployment.key)
     assert any(SERVED_SINCE in loss or TAKEN_OVER_SINCE in loss for loss in losses(rejected)), (
         rejected.stdout + rejected.stderr

@@ -121,6 +121,8 @@ class BackedUpCluster:
         """Starts only the first node, on the restored data directory."""
         node = self.cluster.nodes[0]
         node.backup = backup
+        if node in self.cluster.founders:
+            node.listed = self.cluster.founders  # a later restore with a shorter list would need consent
         node.write_config()
         self.cluster.nodes = [node]
         node.start()

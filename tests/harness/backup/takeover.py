@@ -11,6 +11,9 @@ JUST_STOPPED = "a file was changed in the last minute"
 SERVED_SINCE = "has served since"
 TAKEN_OVER_SINCE = "has taken over since"
 LATER_BACKUPS = "has later backups"
+LATER_WRITES = "a member or the backups have later writes"
+UNKNOWN_MEMBER = "is in cluster.members, but was not a member"
+OMITTED_MEMBER = "was a member, but is not in cluster.members"
 OTHER_HISTORY = "has backups that are not known to be of the disks' history"
 # Also listed within one history, if a restriction was lifted after the disk was copied and a full backup has followed, or if the
 # disk has lifted it and has not recorded the last backup. Both can depend on timing, so such tests must allow it.
