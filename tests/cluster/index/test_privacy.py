@@ -202,6 +202,21 @@ def test_a_failed_index_does_not_show_whose_value_an_erased_record_had(node, sub
     assert "failed: the cause was a record that is now erased" in cluster.strongroom("index", "list").stderr
 
 
+def test_the_conflict_of_a_hidden_subject_can_be_removed(node):
+    """Follows the remedy in "A suspended index", of docs/modeling-records.md."""
+    cluster, request = node.cluster, ("erase", "person/y/", "--reason", "duplicate", "--yes", "--wait", "0")
+    create = "index", "create", "home", "--keys", "person/*/Address", "--field", "$.line", "--unique"
+    cluster.apply_policy({"erasure.grace_period": "1h"})
+    for key in b"person/x/Address", b"person/y/Address":
+        put(node, key, b'{"line": "1 High Street"}')
+    cluster.strongroom(*request)
+    assert "1 conflict" in cluster.strongroom(*create, check=False).stderr
+    cluster.strongroom("pending", "cancel", "person/y/", "--reason", "to correct a record")
+    cluster.strongroom("del", "person/y/Address")
+    cluster.strongroom(*request)
+    cluster.strongroom(*create)
+
+
 def test_a_restore_does_not_bring_back_the_conflicts_of_an_erased_subject(deployment):
     cluster = deployment.cluster
     start_with_subjects(cluster)
