@@ -335,7 +335,7 @@ enum strongroom_code strongroom_acquire(struct strongroom *client, struct strong
                                         const struct strongroom_options *options,
                                         const struct strongroom_result **ret);
 /* Releases a lock or resigns leadership. If this fails, the lock expires. NOT_FOUND: it had already
- * expired or been released. */
+ * expired or been released. It ignores options->fence, because it cannot affect a later holder. */
 enum strongroom_code strongroom_release(struct strongroom *client,
                                         const struct strongroom_lock *lock,
                                         const struct strongroom_options *options,

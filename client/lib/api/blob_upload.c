@@ -240,7 +240,8 @@ static enum strongroom_code finish(struct strongroom_blob *blob, bool commits,
                                    const struct strongroom_result **ret)
 {
     struct strongroom *client = blob != NULL ? blob->client : NULL;
-    struct call *call = call_begin_fenced(client, &options);
+    struct call *call =
+        commits ? call_begin_fenced(client, &options) : call_begin(client, &options);
     /* A finished blob is accepted too, so that a commit can follow, or be repeated. */
     if (blob != NULL &&
         blob_attach(call, blob, blob->state == BLOB_FINISHED ? BLOB_FINISHED : BLOB_WRITING)) {

@@ -183,15 +183,9 @@ enum strongroom_code strongroom_lease_revoke(struct strongroom *client, int64_t 
                                              const struct strongroom_options *options,
                                              const struct strongroom_result **ret)
 {
-    /* A holder may release its lock with the options of its writes. That needs no fence, because it
-     * cannot affect a later holder, which has another lease. */
-    struct strongroom_options own = options != NULL ? *options : (struct strongroom_options){0};
-    own.fence = own.fence != NULL && own.fence->lease == lease ? NULL : own.fence;
-    options = &own;
     struct call *call = call_begin(client, &options);
-    /* Even if the call could not start, the lease must expire, unless that was to depend on a
-     * fence. The mutex is held either way. */
-    if (client != NULL && own.fence == NULL) {
+    /* Even if the call could not start, the lease must expire. The mutex is held either way. */
+    if (client != NULL) {
         (void)stop_renewing(client, lease);
     }
     if (track(call, lease, true)) {

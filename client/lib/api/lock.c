@@ -332,7 +332,12 @@ enum strongroom_code strongroom_release(struct strongroom *client,
     if (lock == NULL) {
         return result_without_call(RESULT_NULL_ARGUMENT, ret);
     }
-    return strongroom_lease_revoke(client, lock->lease, options, ret);
+    /* A holder may pass the options of its writes. A release needs no fence, because it cannot
+     * affect a later holder, which has another lease. */
+    struct strongroom_options unfenced =
+        options != NULL ? *options : (struct strongroom_options){0};
+    unfenced.fence = NULL;
+    return strongroom_lease_revoke(client, lock->lease, &unfenced, ret);
 }
 
 enum strongroom_code strongroom_proclaim(struct strongroom *client,
@@ -345,6 +350,10 @@ enum strongroom_code strongroom_proclaim(struct strongroom *client,
         return result_without_call(RESULT_NULL_ARGUMENT, ret);
     }
     struct strongroom_options fenced = options != NULL ? *options : (struct strongroom_options){0};
+    /* A call has only one fence, and this one needs its own lock for that. */
+    if (fenced.fence != NULL && fenced.fence->lease != lock->lease) {
+        return result_without_call(RESULT_UNSUPPORTED_FENCE, ret);
+    }
     fenced.fence = lock;
     fenced.lease = lock->lease;
     return strongroom_put(client, (struct strongroom_bytes){lock->key, lock->key_size}, value,

@@ -153,6 +153,8 @@ def test_no_call_ignores_a_fence(client):
     client.acquire("lock", ttl=60)
     for call in client.range, client.watch, client.blob_create, client.acquire:
         assert call("other", ttl=60, fence=True, expect="INVALID").message == "this call cannot be fenced"
+    client.blob_create("blob")
+    client.blob_write(value="x", fence=True, expect="INVALID")
     client.put("fenced", fence=True)
     client.release(fence=True)
     client.put("fenced", fence=True, expect="EXPIRED")

@@ -126,8 +126,11 @@ class BlobWriter(_Writer, io.BufferedIOBase):
         return self.revision
 
     def finish(self) -> bytes:
-        """Returns the upload, a secret, for txn.publish_blob. The end of the block then does not commit it."""
-        self._upload = self._use(_native.BLOB_FINISH)
+        """Returns the upload, a secret, for txn.publish_blob. The end of the block then does not commit it.
+
+        Raises Invalid if the writer has a fence: pass that to the transaction instead.
+        """
+        self._upload = self._use(_native.BLOB_FINISH, fence=self._fence)
         return self._upload
 
 
@@ -146,5 +149,5 @@ class AsyncBlobWriter(_Writer):
         return self.revision
 
     async def finish(self) -> bytes:
-        self._upload = await self._use(_native.BLOB_FINISH)
+        self._upload = await self._use(_native.BLOB_FINISH, fence=self._fence)
         return self._upload
