@@ -10,6 +10,8 @@
 #include "base/log.h"
 #include "node/api/core/internal.h"
 #include "proto/lineage.h"
+#include "proto/member.h"
+#include "proto/shared.h"
 #include "storage/state/cluster/cluster.h"
 
 bool api_store_failed(struct sr_api *api)
@@ -42,11 +44,36 @@ bool api_has_space(const struct sr_api_env *env)
     return sr_store_has_space(env->store) && !info.log_full;
 }
 
+/* Whether commits depend on a voter with a NOSPACE alarm, because others are down. Puts would then
+ * use up its reserve, after which not even a delete or an audited read could be committed. Apply
+ * cannot decide this, because who is up is not a part of the replicated state. */
+static bool quorum_needs_full_voter(const struct sr_api_env *env)
+{
+    struct sr_member_progress progress[SR_MEMBERS_MAX];
+    uint64_t age_ms = UINT64_MAX;
+    size_t count = env->progress != NULL ? env->progress(env->arg, progress, &age_ms) : 0;
+    SR_SHARED const Strongroom__Membership *membership = sr_store_membership(env->store);
+    size_t voters = 0;
+    size_t up = 0;
+    size_t full = 0;
+    for (size_t i = 0; i < count && age_ms <= SR_PROGRESS_AGE_MS_MAX; i++) {
+        bool is_voter = progress[i].role == SR_ROLE_VOTER;
+        voters += is_voter;
+        up += is_voter && progress[i].up;
+        full += is_voter && progress[i].up &&
+                sr_cluster_has_alarm(membership, progress[i].id, ETCDSERVERPB__ALARM_TYPE__NOSPACE);
+    }
+    /* Without any quorum, the cause is not a lack of space, and the client should retry. */
+    return up > voters / 2 && up - full <= voters / 2;
+}
+
 bool api_accepts_puts(const struct sr_api *api)
 {
-    /* Local space is not enough, because a put needs a quorum. The alarm shows that too few voters
-     * have space. */
-    return api_has_space(api->env) && (sr_store_alarms(api->env->store) & SR_ALARM_NO_PUTS) == 0;
+    /* Local space is not enough, because a put needs a quorum. The alarms show whether too few
+     * voters have space. */
+    unsigned alarms = sr_store_alarms(api->env->store);
+    return api_has_space(api->env) && (alarms & SR_ALARM_NO_PUTS) == 0 &&
+           ((alarms & SR_ALARM_NO_SPACE) == 0 || !quorum_needs_full_voter(api->env));
 }
 
 bool api_accepts_audited_reads(const struct sr_api *api)

@@ -176,6 +176,20 @@ def test_puts_through_a_large_disk_leave_the_reserve_of_the_small_ones(disks):
     expect_cleanup_works(disks, small[0])
 
 
+def test_a_voter_that_is_down_does_not_count_as_having_space(disks):
+    leader, (full, down) = disks.wait_leader(), disks.followers()
+    assert put(leader, "kept", b"kept") is None
+    write_deletable_keys(leader)
+    full.disk.fill(leave=RESERVE // 2)
+    expect_low_space(full)
+    assert put(leader, "probe") is None
+    assert down.stop() == 0
+    wait_for(lambda: rejects_puts(leader), "the leader to reject puts")
+    expect_cleanup_works(disks, leader)
+    down.start()
+    wait_for(lambda: put(leader, "probe") is None, "the leader to accept puts again")
+
+
 def test_a_start_on_a_full_disk_waits_for_space(one_node):
     """The node logs the cause and the directory, and starts normally once there is space."""
     node = one_node.nodes[0]
