@@ -68,13 +68,17 @@ static int report_gap(struct sr_audit_segment_reader *reader, uint64_t after, ui
 
 static int add_listed(void *arg, const struct sr_target_object *object, struct sr_err *err)
 {
-    struct sr_buf *listed = arg;
+    struct sr_audit_segment_reader *reader = arg;
+    struct sr_buf *listed = &reader->queue;
     struct sr_audit_segment segment;
     if (listed->size == LISTED_MAX * sizeof(segment)) {
         return sr_err_set(err, SR_LIMIT, "more than %zu segments of audit logs", LISTED_MAX);
     }
     if (sr_audit_segment_parse(object->name, &segment) && object->size == segment.size) {
         sr_buf_append(listed, &segment, sizeof(segment));
+        if (reader->on_listed != NULL) {
+            reader->on_listed(reader->arg, listed->size / sizeof(segment));
+        }
     }
     return SR_OK;
 }
@@ -177,10 +181,10 @@ int sr_audit_segments_find(struct sr_audit_segment_reader *reader, uint64_t afte
     sr_buf_clear(&reader->queue);
     for (size_t i = 0; after < until->number && i < reader->target_count; i++) {
         struct sr_target *target = reader->targets[i];
-        SR_TRY(reader->is_strict ? sr_target_list(target, SR_AUDIT_SEGMENT_PREFIX, add_listed,
-                                                  &reader->queue, err)
-                                 : sr_target_list_readable(target, SR_AUDIT_SEGMENT_PREFIX, NULL,
-                                                           add_listed, &reader->queue, err));
+        SR_TRY(reader->is_strict
+                   ? sr_target_list(target, SR_AUDIT_SEGMENT_PREFIX, add_listed, reader, err)
+                   : sr_target_list_readable(target, SR_AUDIT_SEGMENT_PREFIX, NULL, add_listed,
+                                             reader, err));
     }
     follow_chain(reader, after, until);
     reader->rest = (struct sr_reader){0};

@@ -51,6 +51,7 @@ struct sr_audit_segment_reader {
     const struct sr_audit_segment *rejected;
     size_t rejected_count;
     void (*on_gap)(void *arg, const char *text); /* optional */
+    void (*on_listed)(void *arg, size_t count);  /* optional: a listing has found @count segments */
     void *arg;
 
     uint64_t missing;       /* the number of entries in all gaps so far */

@@ -5,6 +5,8 @@
  */
 #include "storage/backup/segment_store.h"
 
+#include <stdatomic.h>
+
 #include "base/clock.h"
 #include "storage/backup/parallel.h"
 #include "storage/backup/subject_keys.h"
@@ -21,6 +23,9 @@
 /* A listing with a gap is repeated after this multiple of its own duration. */
 #define RELIST_FACTOR 10
 #define REJECTED_MAX  64
+/* A listing makes progress with each group of this many segments. A page has several such groups,
+ * but a target that merely trickles names does not. */
+#define PROGRESS_SEGMENTS 64
 
 struct object {
     struct sr_audit_segment segment; /* zeros: this is unused */
@@ -32,6 +37,7 @@ struct sr_segment_store {
     struct sr_target *connections[CONNECTIONS];
     struct sr_audit_segment_reader listing; /* its queue has the chain, the newest segment first */
     uint64_t relist_ms;                     /* monotonic */
+    _Atomic uint64_t progress_ms;           /* see sr_segment_store_progress_ms */
     struct sr_audit_segment rejected[REJECTED_MAX];
     size_t rejected_count;
     struct object segment;
@@ -147,6 +153,19 @@ static bool look_up(const struct sr_segment_store *store, const struct sr_segmen
     return false;
 }
 
+static void note_progress(void *arg, size_t count)
+{
+    struct sr_segment_store *store = arg;
+    if (count % PROGRESS_SEGMENTS == 0) {
+        atomic_store(&store->progress_ms, sr_clock_monotonic_ms());
+    }
+}
+
+uint64_t sr_segment_store_progress_ms(const struct sr_segment_store *store)
+{
+    return atomic_load(&store->progress_ms);
+}
+
 static int list_segments(struct sr_segment_store *store, const struct sr_segment_scope *scope,
                          struct sr_err *err)
 {
@@ -155,6 +174,8 @@ static int list_segments(struct sr_segment_store *store, const struct sr_segment
     store->listing.targets[0] = store->connections[0];
     store->listing.target_count = 1;
     store->listing.prefix_id = scope->prefix_id;
+    store->listing.on_listed = note_progress;
+    store->listing.arg = store;
     store->listing.rejected = store->rejected;
     store->listing.rejected_count = store->rejected_count;
     int status =

@@ -8,7 +8,7 @@
  * An object counts only if one of the cluster's own keys decrypts it under its name. A writer of
  * the bucket thus cannot forge an object, or substitute one for another.
  *
- * These functions block. Use a store on one thread at a time, except for the cancellation.
+ * These functions block. Use a store on one thread at a time, unless a function states otherwise.
  */
 #ifndef SR_STORAGE_BACKUP_SEGMENT_STORE_H
 #define SR_STORAGE_BACKUP_SEGMENT_STORE_H
@@ -30,6 +30,9 @@ int sr_segment_store_open(const struct sr_target_config *config, struct sr_segme
 void sr_segment_store_cancel(struct sr_segment_store *store); /* any thread */
 void sr_segment_store_forget(struct sr_segment_store *store); /* wipes and frees what it keeps */
 void sr_segment_store_close(struct sr_segment_store *store);  /* accepts NULL */
+/* Returns the monotonic time at which a listing has last made progress, or 0. Any thread. A listing
+ * grows with the age of the log, so its duration alone does not show that a target hangs. */
+uint64_t sr_segment_store_progress_ms(const struct sr_segment_store *store);
 
 /* Finds the segment that has the moved entry @number. SR_CORRUPT: the listing has none, and `after`
  * and `last` of @ret are the bounds of the missing entries. After any other error, which is the

@@ -17,7 +17,8 @@
 #include "storage/state/audit/audit.h"
 #include "storage/state/backup/backups.h"
 
-/* A step lists the segments at most once, and downloads at most a few. */
+/* The time without progress after which a target counts as hung. Apart from its listing, a step
+ * downloads at most a few segments. */
 #define HUNG_MS 20000
 /* The time for this many bytes is added, if the target's bandwidth is limited. */
 #define HUNG_BYTES (UINT64_C(64) * 1024 * 1024)
@@ -89,7 +90,12 @@ const struct sr_config_target *sr_moved_entries_hung(const struct sr_moved_entri
         uint64_t started_ms = atomic_load(&moved->started_ms[i]);
         uint64_t rate = moved->config->targets[i].settings.bytes_per_second;
         uint64_t limit_ms = HUNG_MS + (rate > 0 ? HUNG_BYTES * 1000 / rate : 0);
-        if (started_ms != 0 && sr_clock_monotonic_ms() > started_ms + limit_ms) {
+        if (started_ms == 0) {
+            continue;
+        }
+        uint64_t progress_ms = sr_segment_store_progress_ms(moved->stores[i]);
+        uint64_t since_ms = progress_ms > started_ms ? progress_ms : started_ms;
+        if (sr_clock_monotonic_ms() > since_ms + limit_ms) {
             return &moved->config->targets[i];
         }
     }
