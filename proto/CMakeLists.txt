@@ -19,7 +19,7 @@ target_include_directories(sr_proto_generated SYSTEM PUBLIC ${CMAKE_BINARY_DIR})
 target_link_libraries(sr_proto_generated PUBLIC PkgConfig::libprotobuf-c)
 
 strongroom_library(sr_proto
-    SOURCES access_change.c api_error.c author.c identity.c batch.c budgets.c certificate/name.c command.c generation.c lineage.c member.c message.c pending_action.c shared.c
+    SOURCES access_change.c api_error.c author.c identity.c batch.c budgets.c certificate/crl.c certificate/name.c command.c generation.c lineage.c member.c message.c pending_action.c shared.c
         confirmation_code.c erasure_delay.c failure.c key_pattern.c methods.c subject.c to_json.c txn_keys.c validate.c
     LINK sr_base sr_proto_generated)
 

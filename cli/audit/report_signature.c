@@ -15,11 +15,18 @@
 #include <time.h>
 
 #include "base/base64.h"
+#include "base/check.h"
 #include "base/cleanup.h"
+#include "base/file.h"
 #include "cli/audit/report_signature.h"
+#include "proto/certificate/crl.h"
+
+/* The list of a large CA has some tens of megabytes. */
+#define LISTS_BYTES_MAX ((size_t)256 * 1024 * 1024)
 
 SR_DEFINE_AUTO_PTR(BIO_free_all, BIO *);
 SR_DEFINE_AUTO_PTR(CMS_ContentInfo_free, CMS_ContentInfo *);
+SR_DEFINE_AUTO_PTR(X509_CRL_free, X509_CRL *);
 SR_DEFINE_AUTO_PTR(X509_STORE_free, X509_STORE *);
 
 struct trailer {
@@ -198,12 +205,62 @@ static bool has_list_expired_before(X509_STORE *store, time_t time)
     return false;
 }
 
-/* The author's issuer must have a list. Those above it are checked if they are in the files. This
- * cannot admit an untrusted chain, because the first verification has passed. */
-static int allow_unchecked_issuers(int is_valid, X509_STORE_CTX *context)
+/* OpenSSL consults only one list of each issuer, and none of an issuer that it does not know. */
+static bool is_on_any_list(X509_STORE *store, X509 *certificate)
 {
-    return is_valid || (X509_STORE_CTX_get_error_depth(context) > 0 &&
-                        X509_STORE_CTX_get_error(context) != X509_V_ERR_CERT_REVOKED);
+    STACK_OF(X509_OBJECT) *objects = X509_STORE_get0_objects(store);
+    for (int i = 0; i < sk_X509_OBJECT_num(objects); i++) {
+        X509_CRL *list = X509_OBJECT_get0_X509_CRL(sk_X509_OBJECT_value(objects, i));
+        if (list != NULL && X509_CRL_get0_by_cert(list, NULL, certificate) == 1) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* Runs for each certificate of the chain. The author's issuer must have a list, and those above it
+ * need none. That cannot admit an untrusted chain, because the first verification has passed. */
+static int check_chain_member(int is_valid, X509_STORE_CTX *context)
+{
+    X509 *certificate = X509_STORE_CTX_get_current_cert(context);
+    if (certificate != NULL && is_on_any_list(X509_STORE_CTX_get0_store(context), certificate)) {
+        X509_STORE_CTX_set_error(context, X509_V_ERR_CERT_REVOKED);
+        return 0;
+    }
+    return is_valid || X509_STORE_CTX_get_error_depth(context) > 0;
+}
+
+/* Adds the complete lists in the file at @path to @store. OpenSSL's own loader would silently
+ * ignore everything after the first list in DER, in which a company's CA usually publishes. */
+static int load_lists(X509_STORE *store, const char *path, struct sr_err *err)
+{
+    SR_AUTO(sr_buf_close) struct sr_buf bytes = {0};
+    SR_TRY(sr_file_read(path, LISTS_BYTES_MAX, &bytes, err));
+    /* A signature in DER always starts with a zero, which PEM never has. */
+    bool is_der = bytes.size > 0 && memchr(bytes.data, 0, bytes.size) != NULL;
+    SR_AUTO_PTR(BIO_free_all) BIO *file = open_content(sr_buf_bytes(&bytes));
+    size_t count = 0;
+    for (; file != NULL && !BIO_eof(file); count++) {
+        ERR_clear_error();
+        SR_AUTO_PTR(X509_CRL_free)
+        X509_CRL *list =
+            is_der ? d2i_X509_CRL_bio(file, NULL) : PEM_read_bio_X509_CRL(file, NULL, NULL, NULL);
+        if (list == NULL) {
+            /* In PEM, text may follow the last list. */
+            bool is_end = !is_der && ERR_GET_REASON(ERR_peek_last_error()) == PEM_R_NO_START_LINE;
+            count = is_end ? count : 0;
+            break;
+        }
+        const char *fault = sr_crl_check_complete(list);
+        if (fault != NULL) {
+            return sr_err_set(err, SR_REJECTED, "a list in %s is not usable: %s", path, fault);
+        }
+        sr_check(X509_STORE_add_crl(store, list) == 1);
+    }
+    ERR_clear_error();
+    return count > 0 ? SR_OK
+                     : sr_err_set(err, SR_REJECTED,
+                                  "%s must have revocation lists, all in PEM or all in DER", path);
 }
 
 /* Verifies the signature again, with revocation lists and without any time. A list that matters is
@@ -214,14 +271,7 @@ static int check_revocation(struct sr_bytes signed_bytes, struct sr_bytes der, c
 {
     SR_AUTO_PTR(X509_STORE_free) X509_STORE *store = X509_STORE_new();
     SR_TRY(load_ca(store, ca_path, err));
-    X509_LOOKUP *lookup = X509_STORE_add_lookup(store, X509_LOOKUP_file());
-    /* A company's CA usually publishes its list in DER. */
-    if (lookup == NULL || (X509_load_crl_file(lookup, crl_path, X509_FILETYPE_PEM) <= 0 &&
-                           X509_load_crl_file(lookup, crl_path, X509_FILETYPE_ASN1) <= 0)) {
-        ERR_clear_error();
-        return sr_err_set(err, SR_REJECTED, "%s has no revocation list in PEM or DER", crl_path);
-    }
-    ERR_clear_error();
+    SR_TRY(load_lists(store, crl_path, err));
     time_t signed_at = origin->checkpoint.message != NULL
                            ? (time_t)(origin->checkpoint.message->time_ms / 1000)
                            : time(NULL);
@@ -233,7 +283,7 @@ static int check_revocation(struct sr_bytes signed_bytes, struct sr_bytes der, c
     X509_VERIFY_PARAM_clear_flags(X509_STORE_get0_param(store), X509_V_FLAG_PARTIAL_CHAIN);
     (void)X509_STORE_set_flags(store, X509_V_FLAG_CRL_CHECK | X509_V_FLAG_CRL_CHECK_ALL |
                                           X509_V_FLAG_NO_CHECK_TIME);
-    X509_STORE_set_verify_cb(store, allow_unchecked_issuers);
+    X509_STORE_set_verify_cb(store, check_chain_member);
     if (verify_signature(signed_bytes, der, store, origin, err) != SR_OK) {
         err->status = SR_REJECTED;
         return SR_REJECTED;

@@ -28,11 +28,13 @@ class Authority:
         ).add_extension(x509.BasicConstraints(ca=True, path_length=None), critical=True)
         return builder.sign(self.key, hashes.SHA256()).public_bytes(PEM)
 
-    def list(self, *serials, age=0 * DAY, encoding=PEM):
+    def list(self, *serials, age=0 * DAY, encoding=PEM, is_delta=False):
         """Returns a revocation list that is valid for a week."""
         builder = x509.CertificateRevocationListBuilder(self.name, NOW - age, NOW - age + 7 * DAY)
         for serial in serials:
             builder = builder.add_revoked_certificate(x509.RevokedCertificateBuilder(serial, NOW - age).build())
+        if is_delta:
+            builder = builder.add_extension(x509.DeltaCRLIndicator(1), critical=True)
         return builder.sign(self.key, hashes.SHA256()).public_bytes(encoding)
 
 
@@ -80,9 +82,18 @@ def test_the_issuer_must_have_a_current_list_without_the_author(report, trusted)
     assert "had expired" in report.error(trusted, report.issuer.list(age=700 * DAY))
 
 
-@pytest.mark.parametrize("trusted", ["root", "root issuer"])
+@pytest.mark.parametrize("trusted", ["root", "issuer", "root issuer"])
 def test_a_revoked_issuer_is_rejected(report, trusted):
     assert "certificate revoked" in report.error(trusted, report.issuer.list() + report.root.list(ISSUER_SERIAL))
+
+
+def test_every_list_in_the_file_counts(report):
+    issuer, revoking = report.issuer, report.root.list(ISSUER_SERIAL, encoding=DER)
+    assert "certificate revoked" in report.error("root", issuer.list(encoding=DER) + revoking)
+    assert "certificate revoked" in report.error("root", issuer.list() + issuer.list(report.author_serial))
+    assert "delta list" in report.error("root", issuer.list(is_delta=True))
+    for unreadable in issuer.list() + revoking, issuer.list() + report.root.list()[:-60], b"":
+        assert "all in PEM or all in DER" in report.error("root", unreadable)
 
 
 def der_bounds(element):
