@@ -37,6 +37,8 @@
 #define SR_LEVEL_CONTINUED_BACKUPS 2
 /* It also lets erasures wait until backups that a takeover has found missing are discarded. */
 #define SR_LEVEL_MISSING_BACKUPS 2
+/* It also records which inherited backups a takeover has trusted. */
+#define SR_LEVEL_TRUSTED_BACKUPS 2
 /* It also rejects writes to erased subjects, and keeps each request for an erasure as a row. */
 #define SR_LEVEL_FINAL_ERASURES 2
 /* It also lets pending actions expire, limits them by kind, and added the section `approval`. */

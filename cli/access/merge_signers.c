@@ -24,10 +24,10 @@ static void add_key(ProtobufCBinaryData key, struct sr_buf *out)
     }
 }
 
-static bool has_inherited_from(const Strongroom__BackupCatalog *catalog, uint64_t cluster_id)
+static bool has_trusted(const Strongroom__BackupCatalog *catalog, uint64_t cluster_id)
 {
     for (size_t i = 0; i < catalog->n_inherited; i++) {
-        if (catalog->inherited[i]->cluster_id == cluster_id) {
+        if (catalog->inherited[i]->cluster_id == cluster_id && catalog->inherited[i]->is_trusted) {
             return true;
         }
     }
@@ -69,8 +69,9 @@ int merge_list_signers(const struct merge_trust *trust, uint64_t cluster_id, str
     }
     add_key(catalog->public_key, out);
     /* Removed members still have the retired keys, and could invent a cluster with them. So those
-     * count only for a cluster whose backups a takeover or a merge has already read. */
-    if (has_inherited_from(catalog, cluster_id)) {
+     * count only for a cluster whose backups a takeover has trusted. One that was only merged or
+     * discarded may be such an invention. */
+    if (has_trusted(catalog, cluster_id)) {
         for (size_t i = catalog->n_retired_keys; i-- > 0;) {
             add_key(catalog->retired_keys[i]->public_key, out);
         }

@@ -198,7 +198,9 @@ static void read_targets(struct search *search, const struct sr_reader_parent *p
     sr_takeover_reader_list_losses(reader, add_loss, search->result);
     sr_takeover_reader_list_inherited(reader, &history, &search->result->inherited);
     /* The log entry must not have a field that another standby may not know. */
-    if (sr_store_feature_level(search->options->store) < SR_LEVEL_MISSING_BACKUPS) {
+    unsigned level = sr_store_feature_level(search->options->store);
+    sr_inherited_limit_to_level(&search->result->inherited, level);
+    if (level < SR_LEVEL_MISSING_BACKUPS) {
         search->result->inherited.missing_count = 0;
         search->result->inherited.unchecked_count = 0;
     }

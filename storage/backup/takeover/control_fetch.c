@@ -318,11 +318,11 @@ void sr_fetched_backups_of(const struct sr_plan *plan, struct sr_fetched_backups
     for (size_t i = 0; i < newest->n_missing_backups_of && i < SR_MISSING_BACKUPS_MAX; i++) {
         ret->missing_backups_of[ret->missing_count++] = newest->missing_backups_of[i];
     }
-    ret->inherited_count = 0;
+    ret->trusted_count = 0;
     for (size_t i = 0; i < newest->n_inherited && i < SR_INHERITED_MAX; i++) {
         ProtobufCBinaryData digest = newest->inherited[i]->manifest_sha256;
-        if (digest.len == SR_SHA256_BYTES) {
-            memcpy(ret->inherited[ret->inherited_count++], digest.data, SR_SHA256_BYTES);
+        if (newest->inherited[i]->is_trusted && digest.len == SR_SHA256_BYTES) {
+            memcpy(ret->trusted[ret->trusted_count++], digest.data, SR_SHA256_BYTES);
         }
     }
     memcpy(ret->fingerprint, plan->fingerprint, sizeof(ret->fingerprint));
@@ -339,7 +339,8 @@ void sr_inherited_add_fetched(struct sr_inherited *inherited,
 {
     for (size_t i = 0; i < fetched->digest_count; i++) {
         sr_inherited_add(inherited, fetched->cluster_id,
-                         (struct sr_bytes){fetched->digests[i], SR_SHA256_BYTES}, has_records);
+                         (struct sr_bytes){fetched->digests[i], SR_SHA256_BYTES},
+                         SR_INHERITED_TRUSTED | (has_records ? SR_INHERITED_RECORDS : 0));
     }
 }
 

@@ -78,9 +78,10 @@ struct sr_fetched_backups {
     /* The clusters whose last backups this one lacks, and has not discarded. */
     uint64_t missing_backups_of[SR_MISSING_BACKUPS_MAX];
     size_t missing_count;
-    /* The digests of the manifests of earlier clusters that this one has inherited. */
-    uint8_t inherited[SR_INHERITED_MAX][SR_SHA256_BYTES];
-    size_t inherited_count;
+    /* The digests of the manifests of earlier clusters that a takeover has trusted on the way to
+     * this one. Those that it has only merged or discarded are left out. */
+    uint8_t trusted[SR_INHERITED_MAX][SR_SHA256_BYTES];
+    size_t trusted_count;
 };
 
 /* Appends the rows of @source to the list @out, which the caller merges, and describes the backups
@@ -95,8 +96,9 @@ int sr_control_fetch(const struct sr_control_source *source, struct sr_buf *out,
  * That caller gets the rows with the records, and needs no fetch, but the new cluster must still
  * record those backups as read. */
 void sr_fetched_backups_of(const struct sr_plan *plan, struct sr_fetched_backups *ret);
-/* Adds the digests of @fetched to @inherited. @has_records: the new cluster has their records as
- * well as their rows, and so may delete the old cluster's subject keys. */
+/* Adds the digests of @fetched to @inherited, as trusted: rejected backups have none. @has_records:
+ * the new cluster has their records as well as their rows, and so may delete the old cluster's
+ * subject keys. */
 void sr_inherited_add_fetched(struct sr_inherited *inherited,
                               const struct sr_fetched_backups *fetched, bool has_records);
 

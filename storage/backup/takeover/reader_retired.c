@@ -6,8 +6,9 @@
  * merged, a cluster is compared with the others, which object to it in two cases:
  *
  * 1. The last policy before it lists none of its keys. That cluster would have ignored it too.
- * 2. A later cluster lists none of its keys, and has not inherited its backups. The
- *    thief could otherwise choose a generation from before the retirement.
+ * 2. A later cluster lists none of its keys, and no takeover that led to it has trusted
+ *    its backups. The thief could otherwise choose a generation from before the retirement. That
+ *    it has inherited them shows nothing, because an operator discards forged backups too.
  *
  * A key that the operator has named passes both. The thief cannot forge the parent, or a cluster
  * that was promoted from it, so their objection rejects the cluster. It may still be genuine, so
@@ -93,12 +94,12 @@ static bool has_earlier_objection(const struct sr_takeover_reader *reader,
 }
 
 /* Digests are compared, because a forger can use the ID of a genuine cluster. */
-static bool has_inherited(const struct sr_fetched_backups *heir,
-                          const struct sr_fetched_backups *backups)
+static bool has_trusted(const struct sr_fetched_backups *heir,
+                        const struct sr_fetched_backups *backups)
 {
-    for (size_t i = 0; i < heir->inherited_count; i++) {
+    for (size_t i = 0; i < heir->trusted_count; i++) {
         for (size_t k = 0; k < backups->digest_count; k++) {
-            if (memcmp(heir->inherited[i], backups->digests[k], SR_SHA256_BYTES) == 0) {
+            if (memcmp(heir->trusted[i], backups->digests[k], SR_SHA256_BYTES) == 0) {
                 return true;
             }
         }
@@ -118,7 +119,7 @@ static const struct sr_reader_item *find_later_objector(const struct sr_takeover
             continue;
         }
         /* Only the objector's own inheritance counts. Any other heir may be forged too. */
-        if (has_inherited(&other->read.fetched, &item->read.fetched)) {
+        if (has_trusted(&other->read.fetched, &item->read.fetched)) {
             continue;
         }
         /* An objector that needs no signature is preferred, because it decides. */
@@ -171,7 +172,8 @@ static bool settle(struct sr_takeover_reader *reader, struct sr_reader_item *ite
         (void)sr_err_set(
             &reader->dispute, SR_REJECTED,
             "%s or %s may be forged: the second does not list the key that has signed the first. "
-            "Pass the one that you do not know as --distrust",
+            "Pass the one that you do not know as --distrust, or, if you know both, that key as "
+            "--takeover-key",
             sr_generation_text(&item->generation, own),
             sr_generation_text(is_parent ? &reader->parent.generation : &objector->generation,
                                other));

@@ -163,23 +163,26 @@ static struct sr_inherited_slot *take_slot(struct sr_inherited *inherited)
 }
 
 void sr_inherited_add(struct sr_inherited *inherited, uint64_t cluster_id, struct sr_bytes sha256,
-                      bool has_records)
+                      unsigned flags)
 {
-    Strongroom__InheritedBackup *known = find_digest(inherited->list, inherited->count, sha256);
-    if (known != NULL) {
-        /* A later merge of only the changes of access does not undo that the records were taken or
-         * discarded. */
-        known->has_records = known->has_records || has_records;
-    } else if (sha256.size == SR_SHA256_BYTES) {
-        /* A chain without a backup has an empty digest, which the check of the size skips. */
-        struct sr_inherited_slot *slot = take_slot(inherited);
-        memcpy(slot->sha256, sha256.data, SR_SHA256_BYTES);
-        strongroom__inherited_backup__init(&slot->entry);
-        slot->entry.cluster_id = cluster_id;
-        slot->entry.manifest_sha256 = (ProtobufCBinaryData){SR_SHA256_BYTES, slot->sha256};
-        slot->entry.has_records = has_records;
-        inherited->list[inherited->count++] = &slot->entry;
+    /* A chain without a backup has an empty digest. */
+    if (sha256.size != SR_SHA256_BYTES) {
+        return;
     }
+    Strongroom__InheritedBackup *entry = find_digest(inherited->list, inherited->count, sha256);
+    if (entry == NULL) {
+        struct sr_inherited_slot *slot = take_slot(inherited);
+        entry = &slot->entry;
+        memcpy(slot->sha256, sha256.data, SR_SHA256_BYTES);
+        strongroom__inherited_backup__init(entry);
+        entry->cluster_id = cluster_id;
+        entry->manifest_sha256 = (ProtobufCBinaryData){SR_SHA256_BYTES, slot->sha256};
+        inherited->list[inherited->count++] = entry;
+    }
+    /* A later merge of only the changes of access does not undo that the records were taken or
+     * discarded. Nor does a discard of the records undo that a takeover has trusted the rows. */
+    entry->has_records = entry->has_records || (flags & SR_INHERITED_RECORDS) != 0;
+    entry->is_trusted = entry->is_trusted || (flags & SR_INHERITED_TRUSTED) != 0;
 }
 
 void sr_inherited_add_all(struct sr_inherited *inherited, Strongroom__InheritedBackup *const *list,
@@ -187,7 +190,15 @@ void sr_inherited_add_all(struct sr_inherited *inherited, Strongroom__InheritedB
 {
     for (size_t i = 0; i < count; i++) {
         sr_inherited_add(inherited, list[i]->cluster_id, sr_bytes_from(list[i]->manifest_sha256),
-                         list[i]->has_records);
+                         (list[i]->has_records ? SR_INHERITED_RECORDS : 0) |
+                             (list[i]->is_trusted ? SR_INHERITED_TRUSTED : 0));
+    }
+}
+
+void sr_inherited_limit_to_level(struct sr_inherited *inherited, unsigned level)
+{
+    for (size_t i = 0; level < SR_LEVEL_TRUSTED_BACKUPS && i < inherited->count; i++) {
+        inherited->list[i]->is_trusted = false;
     }
 }
 
@@ -246,7 +257,8 @@ void sr_inherited_add_catalog(struct sr_inherited *inherited,
         /* The ID is used to find the objects, so it is the one in their names. That differs from
          * @cluster_id if another signer's backups were at the target first. */
         sr_inherited_add(inherited, sr_backup_prefix_id(catalog, chain->target, cluster_id),
-                         sr_bytes_from(chain->last_manifest_sha256), true);
+                         sr_bytes_from(chain->last_manifest_sha256),
+                         SR_INHERITED_RECORDS | SR_INHERITED_TRUSTED);
     }
 }
 
@@ -353,6 +365,7 @@ void sr_backup_execute_inherit(const Strongroom__BackupCatalog *catalog,
     SR_AUTO_PTR(sr_free) struct sr_inherited *all = sr_zalloc(sizeof(*all));
     sr_inherited_add_all(all, catalog->inherited, catalog->n_inherited);
     sr_inherited_add_all(all, added->list, added->count);
+    sr_inherited_limit_to_level(all, level);
     sr_inherited_add_missing(all, catalog->missing_backups_of, catalog->n_missing_backups_of);
     sr_inherited_add_unchecked(all, catalog->unchecked_ends, catalog->n_unchecked_ends);
     /* A member of 0.9.0 would not know the list, and would apply an erasure that the others reject.

@@ -92,17 +92,28 @@ struct sr_inherited {
     size_t unchecked_count;
 };
 
-/* Adds an entry, or raises has_records of the one with @sha256. A full list loses its oldest entry,
+/* What a cluster has of a backup, beyond that it no longer counts as unread. */
+enum sr_inherited_flags {
+    /* It has the records and subject keys too, or has discarded them. Otherwise the old keys stay.
+     */
+    SR_INHERITED_RECORDS = 1 << 0,
+    /* A takeover has trusted its signer, so this cluster vouches for it (decision 0498). */
+    SR_INHERITED_TRUSTED = 1 << 1,
+};
+
+/* Adds an entry, or adds @flags to the one with @sha256. A full list loses its oldest entry,
  * which can only cause more backups to be kept. A digest of the wrong size is ignored, because a
- * chain without a backup has an empty one. @has_records states that this cluster has the backup's
- * records and subject keys too, or has discarded them. Without it, the old keys stay. The digest
+ * chain without a backup has an empty one. The digest
  * alone identifies the entry. @cluster_id is the ID in the names of the backup's objects, by which
  * a member finds them at a target. */
 void sr_inherited_add(struct sr_inherited *inherited, uint64_t cluster_id, struct sr_bytes sha256,
-                      bool has_records);
+                      unsigned flags);
 /* Calls sr_inherited_add for each of the @count entries of @list. */
 void sr_inherited_add_all(struct sr_inherited *inherited, Strongroom__InheritedBackup *const *list,
                           size_t count);
+/* Clears is_trusted in all entries unless the feature @level has it. A member of 0.9.0 drops that
+ * field when it applies the same entry. */
+void sr_inherited_limit_to_level(struct sr_inherited *inherited, unsigned level);
 /* Adds those of the @count @cluster_ids that missing_backups_of lacks, as far as they fit. */
 void sr_inherited_add_missing(struct sr_inherited *inherited, const uint64_t *cluster_ids,
                               size_t count);

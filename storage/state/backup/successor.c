@@ -110,6 +110,7 @@ void sr_backup_execute_promotion(const Strongroom__BackupCatalog *catalog,
     /* This log has the contents of all backups that it has recorded. Without their digests, they
      * would count as unread, and block erasures. */
     sr_inherited_add_catalog(inherited, catalog, promotion->from_cluster_id);
+    sr_inherited_limit_to_level(inherited, level);
     for (size_t i = 0; i < catalog->n_chain; i++) {
         chains[i] = restart_chain(catalog->chain[i]);
         pointers[i] = &chains[i];

@@ -99,10 +99,10 @@ int sr_discard_carry_out(struct sr_policy_step *step, Strongroom__V1__PendingAct
     const Strongroom__V1__PendingDiscard *discard = action->discard;
     SR_AUTO_PTR(sr_free) struct sr_inherited *added = sr_zalloc(sizeof(*added));
     for (size_t i = 0; i < discard->n_manifest_sha256; i++) {
-        /* The last argument makes the records of the backup count as inherited too, and not only
-         * its changes of access, as after a merge. That ends the remainder. */
+        /* The records count as inherited too, and not only the changes of access. The backup may be
+         * forged, so it does not become trusted. */
         sr_inherited_add(added, discard->cluster_id, sr_bytes_from(discard->manifest_sha256[i]),
-                         true);
+                         SR_INHERITED_RECORDS);
     }
     if (discard->has_missing_backups) {
         SR_TRY(sr_backup_discard_missing(step->store, discard->cluster_id, step->err));

@@ -114,9 +114,9 @@ int sr_merge_action_inherit(struct sr_store *store, const Strongroom__V1__Pendin
 {
     SR_AUTO_PTR(sr_free) struct sr_inherited *added = sr_zalloc(sizeof(*added));
     for (size_t i = 0; i < merge->n_manifest_sha256; i++) {
-        /* The last argument is false, because a merge carries over no records. The backups count as
-         * read, but their subject keys stay until they are discarded. */
-        sr_inherited_add(added, merge->cluster_id, sr_bytes_from(merge->manifest_sha256[i]), false);
+        /* A merge carries over no records, and its signer may be unverified. The backups count as
+         * read, but not as trusted, and their subject keys stay until they are discarded. */
+        sr_inherited_add(added, merge->cluster_id, sr_bytes_from(merge->manifest_sha256[i]), 0);
     }
     /* A merge whose source was a disk names no backups. The argument false leaves unchanged whether
      * a takeover has missed any of its sources. */

@@ -9,7 +9,7 @@ import shutil
 import pytest
 
 from harness.backup.access import back_up_changes, run, users
-from harness.backup.remainders import wait_inherited, wait_remainder
+from harness.backup.remainders import discard, wait_inherited, wait_remainder
 from harness.backup.site import Site, unreachable
 from harness.backup.takeover import SERVED_SINCE, UNREADABLE_BACKUPS, accept_losses, losses
 from harness.backup.witnesses import wait_witnessed
@@ -111,6 +111,27 @@ def test_the_operator_chooses_between_two_successors_that_a_retired_key_has_sign
     assert done.returncode == 0, done.stdout + done.stderr
     new.start()
     assert users(new) == ["nurse"]
+
+
+def test_a_forged_cluster_does_not_become_trusted_when_it_is_discarded(site):
+    site.first.kill()
+    forged = forge(site)
+    genuine = site.restored()
+    retire_key_and_stop(site, genuine)
+    upload(site, forged)
+    genuine.start()  # makes a survey due
+    discard(genuine, forged, "unread", "legal holds")
+    wait_inherited(genuine, forged)
+    run(genuine, "backup create")
+    wait_witnessed(genuine)
+    genuine.nodes[0].kill()
+    shutil.rmtree(site.target / forged, ignore_errors=True)
+    upload(site, forged)  # whatever the discard has deleted
+
+    stopped = restore_first_backup(site, site.spare(), "--rehearsal")
+    assert stopped.returncode == 1 and "--accept" not in stopped.stderr, stopped.stdout + stopped.stderr
+    [error] = [line for line in stopped.stderr.splitlines() if "may be forged" in line]
+    assert forged in error and genuine.nodes[0].stored_cluster_id() in error
 
 
 def test_a_restore_does_not_select_a_cluster_that_a_retired_key_has_signed(site):

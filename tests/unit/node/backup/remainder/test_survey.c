@@ -8,6 +8,7 @@
 
 #include "node/backup/remainder/survey.h"
 #include "proto/command.h"
+#include "proto/level.h"
 #include "storage/state/policy_change/merge_action.h"
 #include "tests/unit/storage/cluster_commands.h"
 
@@ -80,7 +81,8 @@ static struct digest plant(struct world *world, enum sr_archive_kind kind, uint6
 static void inherit(struct world *world, struct digest digest)
 {
     SR_AUTO_PTR(sr_free) struct sr_inherited *added = sr_zalloc(sizeof(*added));
-    sr_inherited_add(added, OTHER, (struct sr_bytes){digest.bytes, SR_SHA256_BYTES}, true);
+    sr_inherited_add(added, OTHER, (struct sr_bytes){digest.bytes, SR_SHA256_BYTES},
+                     SR_INHERITED_RECORDS);
     fixture_ok(sr_backup_inherit(world->fixture.store, added, false, &failure), &failure);
     applied(&world->fixture, put_text("first", "value"));
 }
@@ -228,11 +230,11 @@ static void an_announcer_that_makes_no_progress_reports_its_target(void **state)
     assert_int_equal(sr_announcer_summary(&announcer).failure[0], 0);
 }
 
-static void add_numbered(struct sr_inherited *inherited, uint64_t number, bool has_records)
+static void add_numbered(struct sr_inherited *inherited, uint64_t number, unsigned flags)
 {
     uint8_t sha256[SR_SHA256_BYTES] = {0};
     sr_put_u64(sha256, number);
-    sr_inherited_add(inherited, OTHER, (struct sr_bytes){sha256, sizeof(sha256)}, has_records);
+    sr_inherited_add(inherited, OTHER, (struct sr_bytes){sha256, sizeof(sha256)}, flags);
 }
 
 static void a_full_list_loses_its_oldest_digests(void **state)
@@ -240,15 +242,35 @@ static void a_full_list_loses_its_oldest_digests(void **state)
     SR_AUTO_PTR(sr_free) struct sr_inherited *inherited = sr_zalloc(sizeof(*inherited));
     (void)state;
     for (uint64_t number = 0; number < SR_INHERITED_MAX + 3; number++) {
-        add_numbered(inherited, number, false);
+        add_numbered(inherited, number, 0);
     }
-    add_numbered(inherited, 3, true);
-    add_numbered(inherited, 3, false);
-    sr_inherited_add(inherited, OTHER, sr_bytes_of("too short"), true);
+    add_numbered(inherited, 3, SR_INHERITED_RECORDS);
+    add_numbered(inherited, 3, 0);
+    sr_inherited_add(inherited, OTHER, sr_bytes_of("too short"), SR_INHERITED_RECORDS);
     assert_int_equal(inherited->count, SR_INHERITED_MAX);
     for (size_t i = 0; i < inherited->count; i++) {
         assert_int_equal(sr_get_u64(inherited->list[i]->manifest_sha256.data), i + 3);
         assert_int_equal(inherited->list[i]->has_records, i == 0);
+    }
+}
+
+/* Level 1 must have the state of 0.9.0, which does not know the field. */
+static void trust_survives_a_discard_and_needs_its_level(void **state)
+{
+    const Strongroom__BackupCatalog empty = STRONGROOM__BACKUP_CATALOG__INIT;
+    SR_AUTO_PTR(sr_free) struct sr_inherited *added = sr_zalloc(sizeof(*added));
+    (void)state;
+    add_numbered(added, 1, SR_INHERITED_TRUSTED);
+    add_numbered(added, 1, SR_INHERITED_RECORDS);
+    add_numbered(added, 2, SR_INHERITED_RECORDS);
+    for (unsigned level = 1; level <= SR_LEVEL_TRUSTED_BACKUPS; level++) {
+        SR_AUTO(sr_buf_close) struct sr_buf packed = {0};
+        sr_backup_execute_inherit(&empty, added, false, level, &packed);
+        SR_SHARED const Strongroom__BackupCatalog *next =
+            sr_shared_unpack(&strongroom__backup_catalog__descriptor, sr_buf_bytes(&packed));
+        assert_int_equal(next->n_inherited, 2);
+        assert_int_equal(next->inherited[0]->is_trusted, level == SR_LEVEL_TRUSTED_BACKUPS);
+        assert_false(next->inherited[1]->is_trusted);
     }
 }
 
@@ -324,6 +346,7 @@ int main(void)
         TEST(nothing_is_deleted_while_another_cluster_stores_heartbeats),
         TEST(an_announcer_that_makes_no_progress_reports_its_target),
         cmocka_unit_test(a_full_list_loses_its_oldest_digests),
+        cmocka_unit_test(trust_survives_a_discard_and_needs_its_level),
         TEST(forged_announcements_do_not_hide_a_remainder),
         TEST(a_delete_marker_on_an_announcement_does_not_hide_a_remainder),
         TEST(a_survey_that_omits_a_cluster_is_not_final),
