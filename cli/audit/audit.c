@@ -85,6 +85,9 @@ static json_t *print_copy(const struct sr_audit_copy *copy)
                   copy->name, first, checkpoint->head.number,
                   sr_rfc3339_text(checkpoint->message->time_ms, time),
                   sr_audit_link_text(&checkpoint->head, head), signer);
+    if (checkpoint->message->rehearsal) {
+        output_result(NULL, "  rehearsal  this cluster is not production\n");
+    }
     uint64_t moved = sr_audit_checkpoint_omits_moved(checkpoint)
                          ? first - 1 - checkpoint->expiry.base.number
                          : 0;
@@ -99,10 +102,11 @@ static json_t *print_copy(const struct sr_audit_copy *copy)
         output_warning("%s: no anchor confirms its pruning yet: verify with later manifests",
                        copy->name);
     }
-    return json_pack("{so? sI sI sI ss ss ss sI}", "source", json_string(copy->name), "moved",
+    return json_pack("{so? sI sI sI ss ss ss sI sb}", "source", json_string(copy->name), "moved",
                      (json_int_t)moved, "first", (json_int_t)first, "last",
                      (json_int_t)checkpoint->head.number, "time", time, "head", head, "signed_by",
-                     signer, "anchored_until", (json_int_t)copy->confirmed);
+                     signer, "anchored_until", (json_int_t)copy->confirmed, "rehearsal",
+                     checkpoint->message->rehearsal);
 }
 
 static void print_policy(const char *title, const json_t *policy)

@@ -111,13 +111,15 @@ static void print_origin(const struct report_origin *origin)
     (void)sr_rfc3339_text(checkpoint->message->time_ms, time);
     (void)sr_audit_link_text(&checkpoint->head, head);
     sr_fingerprint(checkpoint->signer, signer);
-    output_result(json_pack("{ss so ss ss ss}", "author", origin->author, "cluster",
-                            sr_json_id(checkpoint->message->cluster_id), "time", time, "head", head,
-                            "signed_by", signer),
-                  "unchanged since it was signed by %s\n"
-                  "checkpoint of cluster %016" PRIx64 " at %s, signed by %s\n"
-                  "head: %s\n",
-                  origin->author, checkpoint->message->cluster_id, time, signer, head);
+    output_result(
+        json_pack("{ss so ss ss ss sb}", "author", origin->author, "cluster",
+                  sr_json_id(checkpoint->message->cluster_id), "time", time, "head", head,
+                  "signed_by", signer, "rehearsal", checkpoint->message->rehearsal),
+        "unchanged since it was signed by %s\n"
+        "checkpoint of cluster %016" PRIx64 " at %s, signed by %s\n"
+        "%shead: %s\n",
+        origin->author, checkpoint->message->cluster_id, time, signer,
+        checkpoint->message->rehearsal ? "rehearsal: this cluster is not production\n" : "", head);
 }
 
 static int run_verify_report(struct command_context *ctx)

@@ -138,6 +138,9 @@ json_t *report_build(struct report *report, const char *signer, enum report_resu
 {
     read_cluster(report);
     json_t *document = begin_document(report, signer != NULL ? signer : "(not signed)");
+    if (report->members->rehearsal) {
+        sr_json_set_text(document, "rehearsal", "this cluster is not production");
+    }
     if (report->node != NULL) {
         sr_json_set_text(document, "built_by", report->node);
     }

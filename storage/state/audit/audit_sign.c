@@ -13,11 +13,13 @@
 #include <string.h>
 
 #include "base/duration.h"
+#include "proto/lineage.h"
 #include "storage/audit/checkpoint.h"
 #include "storage/mvcc/audit/audit_table.h"
 #include "storage/mvcc/store_internal.h"
 #include "storage/state/audit/audit.h"
 #include "storage/state/backup/backups.h"
+#include "storage/state/cluster/cluster.h"
 
 /* ---- Checkpoints ---- */
 
@@ -78,6 +80,17 @@ static int sign_checkpoint(struct sr_store *store, struct builder *builder, stru
     return sr_audit_checkpoint_sign(&builder->checkpoint, secret->signing_seed, out, err);
 }
 
+/* A promoted cluster continues its parent's keys, so the signer does not distinguish a rehearsal
+ * from production. Nor does the ID for which the store was opened, which a promotion leaves. Call
+ * this after opening the view, so that no entry of a rehearsal is signed as its parent's. */
+static void name_cluster(Strongroom__V1__AuditCheckpoint *checkpoint, struct sr_store *store)
+{
+    SR_SHARED const Strongroom__Membership *membership = sr_store_membership(store);
+    const Strongroom__Promotion *last = sr_lineage_last(membership->lineage);
+    checkpoint->cluster_id = last != NULL ? last->cluster_id : store->options.cluster_id;
+    checkpoint->rehearsal = membership->rehearsal != NULL;
+}
+
 static int build_checkpoint(struct sr_store *store, uint64_t now_ms, struct sr_buf *out,
                             struct sr_err *err)
 {
@@ -93,7 +106,7 @@ static int build_checkpoint(struct sr_store *store, uint64_t now_ms, struct sr_b
     SR_TRY(add_links(&builder, view, err));
     /* Without a link, the database has no entries, and there is no head to state. */
     if (builder.checkpoint.n_links > 0) {
-        builder.checkpoint.cluster_id = store->options.cluster_id;
+        name_cluster(&builder.checkpoint, store);
         builder.checkpoint.member_id = store->options.member_id;
         builder.checkpoint.time_ms = now_ms;
         /* With the settings, a search of an export can report which reads were not audited. */

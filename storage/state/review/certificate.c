@@ -15,10 +15,11 @@
 #include "proto/message.h"
 #include "storage/mvcc/index/entries.h"
 #include "storage/state/audit/audit.h"
+#include "storage/state/cluster/cluster.h"
 #include "storage/state/policy/policy_state.h"
 #include "storage/state/review/evidence.h"
 
-#define LIMITATIONS_MAX 26
+#define LIMITATIONS_MAX 27
 #define STATE(name)     STRONGROOM__V1__ERASURE_QUERY_RESPONSE__STATE__##name
 
 /* A response with the memory to which it points. */
@@ -386,6 +387,16 @@ static void describe_canceled(struct certificate *out)
     }
 }
 
+/* A promoted rehearsal has production's name, and signs with its key until it has rotated that. */
+static void describe_rehearsal(struct certificate *out)
+{
+    SR_SHARED const Strongroom__Membership *membership = sr_store_membership(out->store);
+    if (membership->rehearsal != NULL) {
+        add_limitation(out, "This cluster is a rehearsal, so this is no evidence about production. "
+                            "An erasure in a rehearsal deletes nothing there.");
+    }
+}
+
 void sr_evidence_certify(struct sr_evidence *evidence, const struct sr_review_subject *subject,
                          struct sr_review_page *page)
 {
@@ -406,6 +417,7 @@ void sr_evidence_certify(struct sr_evidence *evidence, const struct sr_review_su
     earlier.response.locations = earlier.location_list;
     earlier.response.limitations = earlier.limitations;
     out.earlier = &earlier;
+    describe_rehearsal(&out);
     if (subject->erasure->request != NULL) {
         describe_hidden(&out, subject->erasure->request);
     } else if (out.response.state == STATE(NONE)) {

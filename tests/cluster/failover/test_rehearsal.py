@@ -124,6 +124,43 @@ def test_a_running_cluster_allows_only_a_rehearsal(deployment):
     assert not [name for name in listing(deployment.target) if report["cluster"] in name]
 
 
+def test_the_evidence_of_a_rehearsal_does_not_pass_for_that_of_production(deployment):
+    cluster, (primary, standby) = deployment.cluster, deployment.nodes
+    path = deployment.path / "evidence"
+
+    def printed(node, *words):
+        return cluster.strongroom(*words, nodes=[node], check=False).stdout
+
+    def verified_report(node):
+        path.write_text(printed(node, "audit", "report", "--since", "1s"))
+        words = "audit", "verify-report", path, "--cacert", cluster.pki.path("ca.crt"), "--signed-by", fingerprint
+        return cluster.strongroom(*words).stdout
+
+    cluster.apply_policy({"erasure.subjects": [PATTERN]})
+    put(primary, b"person/2/notes", b"1")
+    erase(cluster, "person/2/", "--wait", "0")
+    wait_complete(primary, 1)  # only the certificate of a complete erasure is signed
+    assert "rehearsal" not in printed(primary, "erase", "certificate", "person/2/")
+    fingerprint = json.loads(printed(primary, "audit", "status", "--json"))["log"]["signed_by"]
+    assert "rehearsal" not in verified_report(primary)
+    assert "rehearsal" not in printed(primary, "audit", "status")
+    index = step(primary, "Status").applied_index
+    wait_for(lambda: step(standby, "Status").applied_index >= index, "the standby to catch up")
+    assert primary.stop() == 0 and standby.stop() == 0
+    start_isolated(primary, standby)
+    rehearsal_id = promote(cluster, "--rehearsal")["cluster"]
+    cluster.nodes = [standby]
+
+    verified = verified_report(standby)
+    assert f"checkpoint of cluster {rehearsal_id} " in verified and "\nrehearsal: " in verified
+    assert "this cluster is not production" in path.read_text()[:1000]
+    assert "  rehearsal  " in printed(standby, "audit", "verify", "--signed-by", fingerprint)
+
+    path.write_text(printed(standby, "erase", "certificate", "person/2/", "--json"))
+    signer = json.loads(path.read_text())["signed_by"]
+    assert "is a rehearsal" in cluster.strongroom("erase", "verify", path, "--signed-by", signer).stdout
+
+
 def test_a_promotion_is_undone_by_an_audited_recovery(deployment):
     cluster, (primary, standby) = deployment.cluster, deployment.nodes
     peer_port = standby.peer_port

@@ -67,6 +67,7 @@ async function buildReport(period, { signal, progress }) {
     card(
       report.results,
       facts([
+        ...(report.rehearsal ? [["Rehearsal", report.rehearsal]] : []),
         ["From", time(Date.parse(report.since))],
         ["To", time(Date.parse(report.until ?? report.time))],
         ["Made", `${time(Date.parse(report.time))}, by the server ${report.built_by}`],
