@@ -77,6 +77,15 @@ static int take_over(const struct command_context *ctx, struct restore *restore,
     return SR_OK;
 }
 
+/* The operator passes the fingerprint of a dry run as --signed-by, which skips the check of the
+ * takeover's signature. So this may be the only run that can show a forged cluster. */
+static int finish_dry_run(const struct command_context *ctx, struct restore *restore)
+{
+    SR_TRY(takeover_read_options(&restore->takeover, ctx, restore->key, &restore->err));
+    restore_list_unsigned_cluster(&restore->takeover, &restore->source, restore->plan);
+    return restore_check_subject_keys(restore);
+}
+
 static int restore_cluster(struct command_context *ctx, struct restore *restore)
 {
     int status = source_open(ctx, &restore->source,
@@ -91,10 +100,10 @@ static int restore_cluster(struct command_context *ctx, struct restore *restore)
         SR_TRY(find_destination(restore));
     }
     SR_TRY(restore_make_plan(restore));
-    SR_TRY(restore_check_subject_keys(restore));
     if (restore->dry_run) {
-        return SR_OK;
+        return finish_dry_run(ctx, restore);
     }
+    SR_TRY(restore_check_subject_keys(restore));
     SR_TRY(sr_destination_check(&restore->destination, &restore->err));
     bool is_resumed = sr_dir_may_have(restore->destination.work, "");
     SR_TRY(work_dir_lock(restore->destination.work, "restore", &restore->lock_fd, &restore->err));

@@ -125,7 +125,8 @@ static bool is_signed_by_operator(const struct takeover *takeover, const struct 
 {
     struct sr_trust_signatures signatures =
         sr_trust_signatures_of(&takeover->reader.trust, restored);
-    const struct sr_policy *policy = &source->config->policy;
+    const struct sr_policy none = {0}; /* a dry run needs no configuration */
+    const struct sr_policy *policy = source->config != NULL ? &source->config->policy : &none;
     struct sr_takeover_keys configured = sr_takeover_keys_of(policy);
     bool counts = signatures.has_named_key;
     for (size_t i = 0; i < source->key_count; i++) {

@@ -39,8 +39,8 @@ void restore_suggest_versions(struct sr_target *target, uint64_t cluster_id, con
 void restore_list_skipped_signer(struct losses *losses, const struct sr_plan *plan,
                                  const char *url);
 /* Adds a loss to @takeover if only an announcement has made @plan choose its cluster, and no key of
- * the operator that counts has signed that (decision 0498). @source must have a configuration,
- * whose takeover keys are tried too. The policy in the backups does not count, because a forger
+ * the operator that counts has signed that (decision 0498). If @source has a configuration,
+ * its takeover keys are tried too. The policy in the backups does not count, because a forger
  * would have chosen it. Any writer of the target can announce a cluster, and store backups for it.
  * It is not an error, because an honest takeover may be unsigned too. */
 void restore_list_unsigned_cluster(struct takeover *takeover, const struct source *source,

@@ -4,6 +4,7 @@ that needs that key (decision 0498)."""
 
 import contextlib
 import json
+import re
 import shutil
 
 import pytest
@@ -142,6 +143,25 @@ def test_a_restore_does_not_select_a_cluster_that_a_retired_key_has_signed(site)
     stopped = site.restore_on(site.spare(), "--recovery-key", site.new_private)
     assert stopped.returncode == 1 and site.first.stored_cluster_id() in stopped.stdout, stopped.stdout + stopped.stderr
     assert any(f"{forged} (generation 100) may be forged" in loss for loss in losses(stopped)), stopped.stdout
+
+    keys = "--recovery-key", site.key, "--recovery-key", site.new_private
+    for options in keys, ():  # without a configuration
+        looked = site.cluster.strongroom("takeover", "restore", "--dry-run", "--from", site.url, *options)
+        assert any(f"{forged} (generation 100) may be forged" in loss for loss in losses(looked)), looked.stdout
+
+
+def test_the_fingerprint_confirms_a_cluster_that_was_restored_after_a_change_of_the_key(site):
+    retire_key_and_stop(site, site.cluster)
+    site.key = site.new_private
+    genuine = site.restored()
+    [fingerprint] = set(re.findall(r"SHA256:[0-9a-f]{64}", genuine.strongroom("backup", "status").stdout))
+    genuine.nodes[0].kill()
+
+    new = site.spare()
+    assert any("may be forged" in loss for loss in losses(site.restore_on(new, "--dry-run")))
+    assert losses(site.restore_on(new, "--dry-run", "--takeover-key", site.key)) == []
+    done = site.restore_on(new, "--signed-by", fingerprint, "--rehearsal")
+    assert done.returncode == 0 and losses(done) == [], done.stdout + done.stderr
 
 
 def test_a_merge_does_not_verify_a_cluster_that_a_retired_key_has_signed(site):
