@@ -4,12 +4,13 @@ that needs that key (decision 0498)."""
 
 import contextlib
 import json
+import re
 import shutil
 
 import pytest
 
 from harness.backup.access import back_up_changes, run, users
-from harness.backup.remainders import wait_inherited, wait_remainder
+from harness.backup.remainders import discard, wait_inherited, wait_remainder
 from harness.backup.site import Site, unreachable
 from harness.backup.takeover import SERVED_SINCE, UNREADABLE_BACKUPS, accept_losses, losses
 from harness.backup.witnesses import wait_witnessed
@@ -113,6 +114,27 @@ def test_the_operator_chooses_between_two_successors_that_a_retired_key_has_sign
     assert users(new) == ["nurse"]
 
 
+def test_a_forged_cluster_does_not_become_trusted_when_it_is_discarded(site):
+    site.first.kill()
+    forged = forge(site)
+    genuine = site.restored()
+    retire_key_and_stop(site, genuine)
+    upload(site, forged)
+    genuine.start()  # makes a survey due
+    discard(genuine, forged, "unread", "legal holds")
+    wait_inherited(genuine, forged)
+    run(genuine, "backup create")
+    wait_witnessed(genuine)
+    genuine.nodes[0].kill()
+    shutil.rmtree(site.target / forged, ignore_errors=True)
+    upload(site, forged)  # whatever the discard has deleted
+
+    stopped = restore_first_backup(site, site.spare(), "--rehearsal")
+    assert stopped.returncode == 1 and "--accept" not in stopped.stderr, stopped.stdout + stopped.stderr
+    [error] = [line for line in stopped.stderr.splitlines() if "may be forged" in line]
+    assert forged in error and genuine.nodes[0].stored_cluster_id() in error
+
+
 def test_a_restore_does_not_select_a_cluster_that_a_retired_key_has_signed(site):
     retire_key_and_stop(site, site.cluster)
     forged = forge(site)
@@ -121,6 +143,25 @@ def test_a_restore_does_not_select_a_cluster_that_a_retired_key_has_signed(site)
     stopped = site.restore_on(site.spare(), "--recovery-key", site.new_private)
     assert stopped.returncode == 1 and site.first.stored_cluster_id() in stopped.stdout, stopped.stdout + stopped.stderr
     assert any(f"{forged} (generation 100) may be forged" in loss for loss in losses(stopped)), stopped.stdout
+
+    keys = "--recovery-key", site.key, "--recovery-key", site.new_private
+    for options in keys, ():  # without a configuration
+        looked = site.cluster.strongroom("takeover", "restore", "--dry-run", "--from", site.url, *options)
+        assert any(f"{forged} (generation 100) may be forged" in loss for loss in losses(looked)), looked.stdout
+
+
+def test_the_fingerprint_confirms_a_cluster_that_was_restored_after_a_change_of_the_key(site):
+    retire_key_and_stop(site, site.cluster)
+    site.key = site.new_private
+    genuine = site.restored()
+    [fingerprint] = set(re.findall(r"SHA256:[0-9a-f]{64}", genuine.strongroom("backup", "status").stdout))
+    genuine.nodes[0].kill()
+
+    new = site.spare()
+    assert any("may be forged" in loss for loss in losses(site.restore_on(new, "--dry-run")))
+    assert losses(site.restore_on(new, "--dry-run", "--takeover-key", site.key)) == []
+    done = site.restore_on(new, "--signed-by", fingerprint, "--rehearsal")
+    assert done.returncode == 0 and losses(done) == [], done.stdout + done.stderr
 
 
 def test_a_merge_does_not_verify_a_cluster_that_a_retired_key_has_signed(site):
