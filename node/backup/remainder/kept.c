@@ -10,7 +10,7 @@
  * 3. Propose the result together with the loss. It is rejected if the list has changed meanwhile,
  *    because another member may then rightly have deleted a backup.
  *
- * Like the checks of the cluster's own backups, this reads only names and sizes.
+ * Like the checks of the cluster's own backups, this compares only names and sizes.
  */
 #include <inttypes.h>
 #include <stdio.h>
@@ -188,7 +188,11 @@ static void review_full(struct update *update, const struct found *found,
         update->next.expired_ms = update->now_ms;
         update->has_changed = true;
     } else {
-        append_full(update, known);
+        /* It was listed without a date if it was a remainder, or its manifest was unreadable. */
+        Strongroom__KeptFullBackup full = *known;
+        full.started_ms = found->expiry.full[at].started_ms;
+        update->has_changed |= full.started_ms != known->started_ms;
+        append_full(update, &full);
     }
 }
 
@@ -212,6 +216,7 @@ static void add_full(struct update *update, const struct found *found)
             full.sequence = backup->sequence;
             full.revision = backup->revision;
             full.size = found->full[i].size;
+            full.started_ms = backup->started_ms;
             append_full(update, &full);
             update->full_space--;
             update->has_changed = true;

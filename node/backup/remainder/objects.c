@@ -16,11 +16,8 @@
  */
 #include <inttypes.h>
 #include <stdio.h>
-#include <string.h>
 
 #include "base/alloc.h"
-#include "base/clock.h"
-#include "base/duration.h"
 #include "base/rfc3339.h"
 #include "node/backup/audit/audit_mover.h"
 #include "node/backup/remainder/survey.h"
@@ -49,6 +46,7 @@ void sr_superseded_init(struct sr_superseded *superseded, char *target, uint64_t
 void sr_superseded_close(struct sr_superseded *superseded)
 {
     sr_buf_close(&superseded->full);
+    sr_buf_close(&superseded->replaced);
 }
 
 /* ---- Listing ---- */
@@ -58,14 +56,10 @@ struct listing {
     struct sr_manifest_names *names;
 };
 
-/* The object's time stands in for the start of the backup, which only the content of its manifest
- * has. */
-static void add_full(struct sr_buf *list, const struct sr_object_parts *parts,
-                     const struct sr_target_object *object)
+/* The backup has no date yet (expiry.c). */
+static void add_full(struct sr_buf *list, const struct sr_object_parts *parts)
 {
-    struct sr_retained full = {.sequence = parts->sequence,
-                               .revision = parts->revision,
-                               .started_ms = object->modified_ms};
+    struct sr_retained full = {.sequence = parts->sequence, .revision = parts->revision};
     if (parts->kind == SR_ARCHIVE_FULL && list->size < FULL_BACKUPS_MAX * sizeof(full)) {
         sr_buf_append(list, &full, sizeof(full));
     }
@@ -90,6 +84,10 @@ static int add_to_listing(void *arg, const struct sr_target_object *object, stru
     }
     if (parts.type == SR_OBJECT_MANIFEST) {
         sr_manifest_names_add(listing->names, &parts);
+        if (parts.kind == SR_ARCHIVE_FULL && parts.has_old_version &&
+            superseded->replaced.size < FULL_BACKUPS_MAX * sizeof(parts.sequence)) {
+            sr_buf_append(&superseded->replaced, &parts.sequence, sizeof(parts.sequence));
+        }
         entry->revision = parts.revision > entry->revision ? parts.revision : entry->revision;
         return SR_OK;
     }
@@ -97,7 +95,7 @@ static int add_to_listing(void *arg, const struct sr_target_object *object, stru
      * manifest is found again. */
     entry->backups++;
     superseded->incrementals += parts.kind != SR_ARCHIVE_FULL;
-    add_full(&superseded->full, &parts, object);
+    add_full(&superseded->full, &parts);
     return SR_OK;
 }
 
@@ -122,6 +120,7 @@ int sr_superseded_list(const struct sr_survey_task *task, const Strongroom__Back
     (void)snprintf(prefix, sizeof(prefix), "%016" PRIx64 "/", entry->cluster_id);
     /* A survey lists a cluster again after deleting, and must not count its backups twice. */
     sr_buf_clear(&superseded->full);
+    sr_buf_clear(&superseded->replaced);
     superseded->incrementals = entry->backups = entry->n_newest = 0;
     entry->revision = 0;
     /* The time stays after the last backup has expired, to show that there were some. The survey
@@ -180,61 +179,6 @@ int sr_superseded_delete_keys(const struct sr_survey_task *task, uint64_t cluste
     return *ret_until_ms == 0 ? SR_OK
                               : sr_err_set(err, SR_EXISTS, "they are locked until %s",
                                            sr_rfc3339_text(*ret_until_ms, until));
-}
-
-/* ---- Retention ---- */
-
-/* The earliest plausible time, so that a jump of the wall clock expires nothing. */
-static uint64_t earliest_now_ms(void)
-{
-    return sr_checked_clock(sr_clock_wall_ms()).earliest_ms;
-}
-
-/* The retention rules decide on one list, in which this cluster's backups follow the superseded
- * ones. Otherwise the rules would keep the newest superseded backup forever. */
-struct sr_expiry sr_expiry_of(const struct sr_survey_task *task,
-                              const Strongroom__BackupCatalog *catalog,
-                              const struct sr_superseded *superseded)
-{
-    const struct sr_config_backup *config = task->context->config;
-    uint64_t now_ms = earliest_now_ms();
-    uint64_t window_ms = config->retention.incremental_days * SR_DAY_MS;
-    size_t theirs = superseded->full.size / sizeof(struct sr_retained);
-    size_t count = theirs;
-    struct sr_retained *list = sr_calloc(theirs + catalog->n_entry + 1, sizeof(*list));
-    if (theirs > 0) {
-        memcpy(list, superseded->full.data, superseded->full.size);
-    }
-    for (size_t i = 0; i < catalog->n_entry; i++) {
-        if (strcmp(catalog->entry[i]->target, task->config->name) == 0) {
-            list[count++] = sr_retained_of(catalog->entry[i]);
-        }
-    }
-    (void)sr_retention_decide(config, list, count, now_ms);
-    /* Without a tested backup, the bound is the first in the list. If that were an expired one,
-     * it and its incremental backups would keep each other forever. */
-    size_t expired = 0;
-    while (expired < count && !list[expired].keep) {
-        expired++;
-    }
-    return (struct sr_expiry){.full = list,
-                              .full_count = theirs,
-                              .before_revision = sr_retention_incremental_bound(
-                                  config, list + expired, count - expired, now_ms),
-                              .before_ms = now_ms > window_ms ? now_ms - window_ms : 0};
-}
-
-void sr_expiry_close(struct sr_expiry *expiry)
-{
-    sr_free(SR_TAKE(expiry->full));
-}
-
-/* Age alone is not enough, because a restore to a recent time needs all incremental backups since
- * the full one before it. */
-bool sr_expiry_includes(const struct sr_expiry *expiry, const struct sr_object_parts *parts,
-                        const struct sr_target_object *object)
-{
-    return parts->revision < expiry->before_revision && object->modified_ms < expiry->before_ms;
 }
 
 /* ---- Backups ---- */
@@ -391,7 +335,7 @@ int sr_superseded_expire(const struct sr_survey_task *task,
     SR_AUTO(sr_expiry_close) struct sr_expiry expiry = sr_expiry_of(task, catalog, superseded);
     struct deletion deletion = {.task = task,
                                 .cluster_id = superseded->entry.cluster_id,
-                                .now_ms = earliest_now_ms(),
+                                .now_ms = expiry.now_ms,
                                 .expiry = &expiry,
                                 .kept = sr_backup_kept(current, task->config->name)};
     SR_TRY(delete_full_backups(&deletion, superseded, err));

@@ -539,6 +539,7 @@ static int run_survey(struct survey *survey, struct sr_err *err)
      * prevents every deletion. */
     for (size_t i = 0; i < survey->count; i++) {
         SR_TRY(sr_superseded_list(task, survey->catalog, survey->clusters[i], err));
+        sr_superseded_read_dates(task, survey->catalog, survey->clusters[i]);
     }
     SR_TRY(check_ends(survey, err)); /* before any backup expires */
     SR_TRY(sr_survey_update_kept(task, survey->catalog, survey->clusters, survey->count,

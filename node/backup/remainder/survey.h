@@ -11,6 +11,7 @@
  *
  *   survey.c     finds the clusters, decides whether a deletion is safe, and reports to the catalog
  *   objects.c    lists and deletes the objects of one cluster
+ *   expiry.c     decides which of its backups have expired
  *   newest.c     finds the manifests that stand for all of its backups
  *   end_check.c  finds out whether its last backups are missing
  *   kept.c       lists the inherited backups in the catalog, and notices those that disappear
@@ -84,8 +85,11 @@ void sr_survey_step(struct sr_survey_task *task);
 struct sr_superseded {
     Strongroom__SupersededBackups entry;
     /* The full backups, as struct sr_retained in order of sequence. The retention rules decide on
-     * the whole list. */
+     * the whole list. started_ms is 0 while the date is unknown. */
     struct sr_buf full;
+    /* The sequences, as uint64_t, of the full backups whose manifest was deleted or overwritten in
+     * a bucket with versions. */
+    struct sr_buf replaced;
     /* While any incremental backup is left, the newest full one is kept, because its digest shows
      * that the backups are inherited. */
     uint64_t incrementals;
@@ -123,10 +127,19 @@ int sr_superseded_expire(const struct sr_survey_task *task,
                          const Strongroom__BackupCatalog *catalog,
                          const struct sr_superseded *superseded, struct sr_err *err);
 
+/* ---- expiry.c ---- */
+
+/* Dates the full backups of a listed cluster, from @catalog or else from their manifests. One whose
+ * manifest cannot be read stays without a date. */
+void sr_superseded_read_dates(const struct sr_survey_task *task,
+                              const Strongroom__BackupCatalog *catalog,
+                              struct sr_superseded *superseded);
+
 /* What the retention rules decide about the backups of one inherited cluster. */
 struct sr_expiry {
-    struct sr_retained *full; /* starts with those of sr_superseded.full, in that order; owned */
+    struct sr_retained *full; /* those of sr_superseded.full, in that order; owned */
     size_t full_count;        /* their number */
+    uint64_t now_ms;          /* the time of the decision */
     /* An incremental or consolidated backup has expired if it is before both. */
     int64_t before_revision;
     uint64_t before_ms;

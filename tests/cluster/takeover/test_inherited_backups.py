@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """Tests the backups that a restored cluster has inherited, which are the store's long-term archive."""
 
+import os
 import time
 
 import pytest
@@ -76,6 +77,28 @@ def test_the_expiry_of_inherited_backups_is_no_loss(site):
 
     wait_for(has_expired, "the inherited backups to expire")
     assert FINDING not in new.findings() and LOST not in new.nodes[0].log()
+
+
+def test_the_time_of_an_object_does_not_expire_an_inherited_backup(site):
+    """Decision 0505. The incremental backups of the last ten days need the first full one, unless a later one is that old."""
+    site.first.backup["retention"] = {"last": 4, "daily": 0, "monthly": 0, "yearly": 0, "incremental_days": 10}
+    site.run()
+    for bed in range(3):
+        site.cluster.put(f"bed/{bed}", "free")
+        site.cluster.strongroom("backup", "create")
+    site.first.kill()
+    full = site.target / site.first.stored_cluster_id() / "full"
+    first, second, *_ = sorted(full.glob("*.sra"))
+    for path in full.iterdir():
+        os.utime(path, (time.time() - 20 * 86400,) * 2)
+    new = site.restored()
+
+    def has_expired():
+        new.strongroom("backup", "create")
+        return not second.exists()
+
+    wait_for(has_expired, "the second backup to expire")
+    assert first.exists()
 
 
 def test_inherited_backups_need_the_fingerprint_of_their_own_cluster(site):

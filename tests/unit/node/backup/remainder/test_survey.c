@@ -76,6 +76,38 @@ static struct digest plant(struct world *world, enum sr_archive_kind kind, uint6
     return digest;
 }
 
+/* As plant, for a full backup with a valid manifest, which shows that it is @age_ms old. Its
+ * objects are new, as if they had just been copied. */
+static struct digest plant_copy(struct world *world, uint64_t sequence, int64_t revision,
+                                uint64_t age_ms)
+{
+    static uint8_t zeros[SR_SHA256_BYTES];
+    SR_AUTO(sr_buf_close) struct sr_buf file = {0};
+    Strongroom__Manifest manifest = STRONGROOM__MANIFEST__INIT;
+    char name[SR_OBJECT_NAME_BYTES_MAX];
+    struct digest digest;
+    sr_object_name(OTHER, SR_ARCHIVE_FULL, sequence, revision, SR_OBJECT_ARCHIVE, name);
+    manifest.format = SR_MANIFEST_FORMAT;
+    manifest.cluster_id = OTHER;
+    manifest.target = world->target.name;
+    manifest.kind = SR_ARCHIVE_FULL;
+    manifest.sequence = sequence;
+    manifest.until_revision = revision;
+    manifest.object = name;
+    manifest.size = manifest.n_groups = 1;
+    manifest.groups = &manifest.content_hash;
+    manifest.content_hash = (ProtobufCBinaryData){SR_SHA256_BYTES, zeros};
+    manifest.archive_id = (ProtobufCBinaryData){SR_ARCHIVE_ID_BYTES, zeros};
+    manifest.wrapping_key_id = (ProtobufCBinaryData){SR_KEY_ID_BYTES, zeros};
+    manifest.started_ms = manifest.finished_ms = test_clock_ms() - age_ms;
+    fixture_ok(sr_manifest_sign(&manifest, zeros, &file, digest.bytes, &failure), &failure);
+    fixture_ok(sr_target_put_bytes(task.target, name, "a", 1, NULL, &failure), &failure);
+    sr_object_name(OTHER, SR_ARCHIVE_FULL, sequence, revision, SR_OBJECT_MANIFEST, name);
+    fixture_ok(sr_target_put_bytes(task.target, name, file.data, file.size, NULL, &failure),
+               &failure);
+    return digest;
+}
+
 /* As a takeover does. The put publishes the catalog. */
 static void inherit(struct world *world, struct digest digest)
 {
@@ -130,9 +162,9 @@ static void pass_retention(void)
 static void inherited_backups_expire_and_the_newest_full_one_is_last(void **state)
 {
     struct world *world = *state;
-    plant(world, SR_ARCHIVE_FULL, 1, 2, 30 * DAY);
+    plant_copy(world, 1, 2, 30 * DAY);
     plant(world, SR_ARCHIVE_INCREMENTAL, 1, 3, 25 * DAY);
-    inherit(world, plant(world, SR_ARCHIVE_FULL, 2, 4, 20 * DAY)); /* the last ten days need it */
+    inherit(world, plant_copy(world, 2, 4, 20 * DAY)); /* the last ten days need it */
     for (uint64_t sequence = 2; sequence < 301; sequence++) {
         plant(world, SR_ARCHIVE_INCREMENTAL, sequence, 5, DAY);
     }
@@ -143,6 +175,31 @@ static void inherited_backups_expire_and_the_newest_full_one_is_last(void **stat
     expect(world, SR_REMAINDER_NONE, 1);
     expect(world, SR_REMAINDER_NONE, 0);
     assert_true(world_check_manifests(world, SR_ARCHIVE_FULL, &(size_t){0}) > 0);
+}
+
+/* Decision 0505. */
+static void copied_backups_keep_their_dates(void **state)
+{
+    struct world *world = *state;
+    world->config.retention.yearly = 4; /* this cluster's own backup is one of them */
+    for (uint64_t i = 1; i <= 5; i++) {
+        inherit(world, plant_copy(world, i, 2, (6 - i) * 366 * DAY));
+    }
+    expect(world, SR_REMAINDER_NONE, 3);
+}
+
+/* The first may be the only backup of its year, and its manifest may be put back next. */
+static void a_backup_without_a_date_expires_only_if_it_would_with_any(void **state)
+{
+    struct world *world = *state;
+    char name[SR_OBJECT_NAME_BYTES_MAX];
+    world->config.retention.yearly = 3;
+    sr_object_name(OTHER, SR_ARCHIVE_FULL, 1, 2, SR_OBJECT_ARCHIVE, name);
+    fixture_ok(sr_target_put_bytes(task.target, name, "a", 1, NULL, &failure), &failure);
+    inherit(world, plant_copy(world, 2, 4, 366 * DAY));
+    expect(world, SR_REMAINDER_NONE, 2);
+    world->config.retention.yearly = 2;
+    expect(world, SR_REMAINDER_NONE, 1);
 }
 
 /* This cluster has the revision too, as it would after a rollback of all disks. */
@@ -317,6 +374,8 @@ int main(void)
 #define TEST(name) cmocka_unit_test_setup_teardown(name, set_up, tear_down)
     const struct CMUnitTest tests[] = {
         TEST(inherited_backups_expire_and_the_newest_full_one_is_last),
+        TEST(copied_backups_keep_their_dates),
+        TEST(a_backup_without_a_date_expires_only_if_it_would_with_any),
         TEST(a_remainder_stays_until_its_records_are_inherited),
         TEST(a_later_backup_is_a_remainder_again),
         TEST(a_name_with_a_high_sequence_and_an_old_revision_hides_nothing),
