@@ -324,6 +324,34 @@ int sr_backup_set_predecessors(struct sr_store *store, struct sr_predecessors *p
     return replace_catalog(store, store->apply_context->hash, &packed, err);
 }
 
+static bool has_target(const struct sr_config_backup *backup, const char *name)
+{
+    bool is_found = false;
+    for (unsigned i = 0; backup != NULL && i < backup->targets_count; i++) {
+        is_found |= strcmp(backup->targets[i].name, name) == 0;
+    }
+    return is_found;
+}
+
+/* A name that returns to the policy has an outdated list of inherited backups. They may have
+ * expired under another name of the same location, and would be reported as lost. The list is
+ * dropped now, and not with the name, because a survey that was still running then could have
+ * stored another. */
+static int forget_outdated_kept(struct sr_store *store, const struct sr_config_backup *from,
+                                const struct sr_config_backup *to, struct sr_err *err)
+{
+    for (unsigned i = 0; to != NULL && i < to->targets_count; i++) {
+        struct sr_buf packed = {0};
+        SR_SHARED const Strongroom__BackupCatalog *before =
+            sr_system_record_current(store, SR_SYSTEM_CATALOG);
+        if (!has_target(from, to->targets[i].name)) {
+            sr_backup_forget_kept(before, to->targets[i].name, &packed);
+        }
+        SR_TRY(replace_catalog(store, store->apply_context->hash, &packed, err));
+    }
+    return SR_OK;
+}
+
 int sr_backup_follow_policy(struct sr_store *store, const struct sr_policy *from,
                             const struct sr_policy *to, uint64_t version, struct sr_err *err)
 {
@@ -334,6 +362,7 @@ int sr_backup_follow_policy(struct sr_store *store, const struct sr_policy *from
     if (membership->rehearsal != NULL) {
         return SR_OK;
     }
+    SR_TRY(forget_outdated_kept(store, from->backup, to->backup, err));
     struct sr_buf packed = {0};
     /* applied_index advances only after the entry, so the current entry has the next index. */
     struct sr_target_change change = {.from = from->backup,

@@ -153,6 +153,16 @@ enum sr_api_error sr_backup_record_kept(const Strongroom__BackupCatalog *catalog
     return SR_API_NONE;
 }
 
+void sr_backup_forget_kept(const Strongroom__BackupCatalog *catalog, const char *target,
+                           struct sr_buf *ret_packed)
+{
+    struct edit edit;
+    if (edit_chain(&edit, catalog, target) && edit.chain.kept != NULL) {
+        edit.chain.kept = NULL;
+        sr_message_append(ret_packed, &edit.catalog.base);
+    }
+}
+
 const Strongroom__KeptBackups *sr_backup_kept(const Strongroom__BackupCatalog *catalog,
                                               const char *target)
 {

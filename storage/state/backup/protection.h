@@ -56,6 +56,10 @@ enum sr_api_error sr_backup_record_unshared(const Strongroom__BackupCatalog *cat
 enum sr_api_error sr_backup_record_kept(const Strongroom__BackupCatalog *catalog,
                                         const Strongroom__BackupKeep *keep,
                                         struct sr_buf *ret_packed);
+/* Appends the packed next catalog, in which @target has no list of inherited backups. Appends
+ * nothing if it has none already. */
+void sr_backup_forget_kept(const Strongroom__BackupCatalog *catalog, const char *target,
+                           struct sr_buf *ret_packed);
 
 /* Returns the inherited backups that @target must have, which may be none. Points into @catalog. */
 const Strongroom__KeptBackups *sr_backup_kept(const Strongroom__BackupCatalog *catalog,

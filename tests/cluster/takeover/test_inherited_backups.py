@@ -101,6 +101,22 @@ def test_the_time_of_an_object_does_not_expire_an_inherited_backup(site):
     assert first.exists()
 
 
+def test_the_expiry_under_another_name_of_the_target_is_no_loss(site):
+    new, old = inherit(site)
+
+    def create_backup(target):
+        new.put("bed/7", str(time.time()))
+        new.strongroom("backup", "create", check=False)
+        return superseded(new, old, target)
+
+    retention = {"last": 1, "daily": 0, "monthly": 0, "yearly": 0, "incremental_days": 0}
+    new.apply_policy({"backup.targets": [{"name": "near", "url": site.url}], "backup.retention": retention})
+    wait_for(lambda: create_backup("near").get("backups") == 0, "the inherited backups to expire")
+    new.apply_policy({"backup.targets": [{"name": "far", "url": site.url}]})
+    wait_for(lambda: create_backup("far").get("backups", 0) == 0, "a survey under the first name")
+    assert FINDING not in new.findings() and LOST not in new.nodes[0].log()
+
+
 def test_inherited_backups_need_the_fingerprint_of_their_own_cluster(site):
     site.run()
     recorded = cli_json(site.cluster, "backup", "status")[0]["fingerprint"]
