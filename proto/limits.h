@@ -71,6 +71,8 @@
 #define SR_ERASURES_LISTED_MAX 128
 /* Former key holders and locations of subject keys. Beyond this, the oldest are merged. */
 #define SR_KEY_COPIES_MAX 64
+/* The clusters whose recorded wipe is remembered. An older one may have to be recorded again. */
+#define SR_WIPED_CLUSTERS_MAX 256
 /* The memory for erasures in their grace period: about 800,000 with UUIDs and short reasons. */
 #define SR_HIDDEN_BYTES_MAX ((size_t)256 << 20)
 /* The bytes of a subject beyond this length count many times, which bounds the size of a page. */

@@ -34,6 +34,7 @@
 #include "proto/message.h"
 #include "storage/backup/takeover/takeover_key.h"
 #include "storage/encryption/aead.h"
+#include "storage/state/cluster/cluster.h"
 
 #define FORGED_HEARTBEATS                                                                          \
     "If it is down, its heartbeats are forged: revoke all other write access to %s"
@@ -308,6 +309,35 @@ static void list_abandoned_clusters(struct takeover *takeover, const struct take
     }
 }
 
+static void add_if_space(struct takeover *takeover, uint64_t cluster_id)
+{
+    if (takeover->abandoned_count < SR_ABANDONED_CLUSTERS_MAX &&
+        !is_abandoned(takeover, cluster_id)) {
+        takeover->abandoned_clusters[takeover->abandoned_count++] = cluster_id;
+    }
+}
+
+/* Without a subject pattern, the parent has no erasure state that would name it and its own
+ * predecessors. Their disks have the records, so a later pattern must find them (decision 0506). */
+static void list_earlier_clusters(struct takeover *takeover, const struct takeover_parent *parent)
+{
+    if (parent->policy != NULL && parent->policy->erasure.subjects_count > 0) {
+        return;
+    }
+    add_if_space(takeover, parent->generation.cluster_id);
+    add_if_space(takeover, parent->generation.store_id);
+    if (parent->store == NULL) {
+        return;
+    }
+    SR_SHARED const Strongroom__Membership *membership = sr_store_membership(parent->store);
+    for (size_t i = 0; i < membership->n_abandoned_clusters; i++) {
+        add_if_space(takeover, membership->abandoned_clusters[i]);
+    }
+    for (size_t i = 0; membership->lineage != NULL && i < membership->lineage->n_promotions; i++) {
+        add_if_space(takeover, membership->lineage->promotions[i]->from_cluster_id);
+    }
+}
+
 void takeover_start_watch(struct takeover *takeover, const struct takeover_parent *parent)
 {
     takeover->watch.targets = takeover->targets;
@@ -354,6 +384,7 @@ int takeover_plan(struct takeover *takeover, const struct command_context *ctx,
                 "stopped watching; the run with --accept makes sure that no cluster is running\n");
     }
     list_abandoned_clusters(takeover, parent);
+    list_earlier_clusters(takeover, parent);
     SR_TRY(get_consent(takeover, accepted, err));
     takeover->shown_revision = takeover_shown_revision(takeover, parent);
 

@@ -30,7 +30,8 @@ strongroom_library(sr_state
         history/subject_accesses.c history/subject_export.c history/subject_versions.c
         erasure/due.c erasure/erasure_command.c erasure/grace_period.c erasure/key_copies.c erasure/legacy.c
         erasure/known_erasures.c erasure/retain_until.c policy_change/retention_command.c
-        erasure/builder.c erasure/configure.c erasure/register.c erasure/request_page.c erasure/resolve.c
+        erasure/builder.c erasure/configure.c erasure/former_clusters.c
+        erasure/register.c erasure/request_page.c erasure/resolve.c
         erasure/shortenings.c erasure/step.c erasure/step_effects.c erasure/sweep.c
         review/audit_count.c review/audit_query.c review/audit_search.c review/certificate.c
         review/evidence.c review/evidence_search.c review/page.c review/subject.c

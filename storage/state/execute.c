@@ -34,6 +34,7 @@
 #include "storage/state/cluster/membership.h"
 #include "storage/state/core/context.h"
 #include "storage/state/erasure/erasure_command.h"
+#include "storage/state/erasure/former_clusters.h"
 #include "storage/state/history/purged_result.h"
 #include "storage/state/index/update.h"
 #include "storage/state/kv/blob_command.h"
@@ -153,6 +154,17 @@ static int apply_cluster(struct sr_store *store, const Strongroom__Command *comm
     return abandoned_id != 0 ? sr_policy_restart_actions(store, command->wall_ms, err) : SR_OK;
 }
 
+/* The entry that ends the erasures' wait for a survey also lists the clusters that it has found. */
+static int apply_backup(struct sr_change *change, const Strongroom__BackupChange *command,
+                        struct sr_err *err)
+{
+    SR_TRY(sr_backup_apply(change->store, change->hash, command, err));
+    return command->change_case == STRONGROOM__BACKUP_CHANGE__CHANGE_SURVEY
+               ? sr_former_clusters_apply(change->store, command->survey->unlisted_clusters,
+                                          command->survey->n_unlisted_clusters, err)
+               : SR_OK;
+}
+
 /* The limit comes from the replicated policy, so that all nodes reject the same transactions. */
 static size_t txn_ops_max(struct sr_store *store)
 {
@@ -189,7 +201,7 @@ static int dispatch(struct sr_change *change, const Strongroom__Command *command
     case STRONGROOM__COMMAND__OPERATION_CLUSTER:
         return apply_cluster(store, command, reply, err);
     case STRONGROOM__COMMAND__OPERATION_BACKUP:
-        return sr_backup_apply(store, change->hash, command->backup, err);
+        return apply_backup(change, command->backup, err);
     case STRONGROOM__COMMAND__OPERATION_LEASE:
         /* The term lets apply ignore an expiry that an earlier leader has decided, because another
          * leader may have renewed the lease since. */

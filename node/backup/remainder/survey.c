@@ -91,6 +91,9 @@ struct survey {
     /* Those of the catalog's unchecked_ends whose last backups the target lacks. */
     uint64_t missing_backups_of[SR_UNCHECKED_ENDS_MAX];
     size_t missing_count;
+    /* The clusters that must become former key holders. */
+    uint64_t unlisted[SR_ANNOUNCED_MAX];
+    size_t unlisted_count;
 };
 
 static struct survey *survey_new(struct sr_survey_task *task,
@@ -244,7 +247,7 @@ static int find_clusters(struct survey *survey, struct sr_err *err)
 
 /* Makes the checks that takeovers have left. They are a part of the target's first final report,
  * for which erasures wait. */
-static int check_ends(struct survey *survey, struct sr_err *err)
+static int finish_checks(struct survey *survey, struct sr_err *err)
 {
     const struct sr_survey_task *task = survey->task;
     const Strongroom__BackupCatalog *catalog = survey->catalog;
@@ -253,6 +256,7 @@ static int check_ends(struct survey *survey, struct sr_err *err)
     if (!task->inputs.are_others_silent || chain == NULL || chain->is_surveyed) {
         return SR_OK;
     }
+    SR_TRY(sr_survey_find_unlisted(task, survey->unlisted, &survey->unlisted_count, err));
     for (size_t i = 0; i < catalog->n_unchecked_ends; i++) {
         const Strongroom__UncheckedEnd *end = catalog->unchecked_ends[i];
         bool is_missing = false;
@@ -489,6 +493,7 @@ static bool is_in_catalog(const Strongroom__BackupCatalog *catalog,
     const Strongroom__BackupChain *chain =
         sr_backup_chain(catalog, report->target, SR_ARCHIVE_FULL);
     return listed_count == report->n_superseded && report->n_deleted_keys_of == 0 &&
+           report->n_unlisted_clusters == 0 &&
            (!report->is_final || (chain != NULL && chain->is_surveyed)) &&
            sr_bytes_equal(sr_buf_bytes(&found), sr_buf_bytes(&listed));
 }
@@ -509,6 +514,8 @@ static int report(struct survey *survey, struct sr_err *err)
     result.n_deleted_keys_of = survey->deleted_count;
     result.missing_backups_of = survey->missing_backups_of;
     result.n_missing_backups_of = survey->missing_count;
+    result.unlisted_clusters = survey->unlisted;
+    result.n_unlisted_clusters = survey->unlisted_count;
     for (size_t i = 0; i < survey->count; i++) {
         Strongroom__SupersededBackups *entry = &survey->clusters[i]->entry;
         /* A cluster that has no keys here, and was never seen with backups, needs none of the
@@ -541,7 +548,7 @@ static int run_survey(struct survey *survey, struct sr_err *err)
         SR_TRY(sr_superseded_list(task, survey->catalog, survey->clusters[i], err));
         sr_superseded_read_dates(task, survey->catalog, survey->clusters[i]);
     }
-    SR_TRY(check_ends(survey, err)); /* before any backup expires */
+    SR_TRY(finish_checks(survey, err)); /* before any backup expires */
     SR_TRY(sr_survey_update_kept(task, survey->catalog, survey->clusters, survey->count,
                                  &survey->is_kept_current, err));
     survey->must_retry = !survey->is_kept_current;

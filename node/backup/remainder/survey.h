@@ -15,6 +15,7 @@
  *   newest.c     finds the manifests that stand for all of its backups
  *   end_check.c  finds out whether its last backups are missing
  *   kept.c       lists the inherited backups in the catalog, and notices those that disappear
+ *   signed_clusters.c  finds the clusters that must become former key holders
  *
  * It has a thread of its own, so that neither a backup nor a proposal without a quorum delays it.
  * All voters that have a leader do this independently, because each step can be repeated. Private
@@ -28,6 +29,7 @@
 #include "node/backup/takeover/announcer.h"
 #include "storage/backup/manifest.h"
 #include "storage/backup/subject_keys.h"
+#include "storage/backup/takeover/announcement.h"
 #include "storage/state/backup/remainder.h"
 
 struct sr_survey_task {
@@ -162,6 +164,13 @@ int sr_superseded_check_end(const struct sr_survey_task *task,
                             const struct sr_superseded *superseded,
                             const Strongroom__UncheckedEnd *end, bool *ret_is_missing,
                             struct sr_err *err);
+
+/* ---- signed_clusters.c ---- */
+
+/* Finds the clusters whose announcement a takeover key has signed, and that were never former key
+ * holders. Fails with the target's error. */
+int sr_survey_find_unlisted(const struct sr_survey_task *task, uint64_t ret[SR_ANNOUNCED_MAX],
+                            size_t *ret_count, struct sr_err *err);
 
 /* ---- kept.c ---- */
 

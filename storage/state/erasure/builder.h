@@ -30,6 +30,7 @@ struct sr_erasure_builder {
     Strongroom__ErasureTarget target_copies[SR_KEY_HOLDERS_MAX];
     struct sr_key_copies copies;
     uint64_t previous[SR_PREVIOUS_CLUSTERS_MAX];
+    uint64_t wiped_clusters[SR_WIPED_CLUSTERS_MAX];
     struct sr_known_erasures known;
     Strongroom__LegacyErasure legacy;
     bool repeats_erasure; /* of another cluster, where its grace period has passed */

@@ -16,6 +16,7 @@
 #include "storage/mvcc/control/control_table.h"
 #include "storage/mvcc/erasure/subject_value.h"
 #include "storage/state/core/context.h"
+#include "storage/state/erasure/former_clusters.h"
 #include "storage/state/erasure/grace_period.h"
 #include "storage/state/erasure/key_copies.h"
 #include "storage/state/erasure/legacy.h"
@@ -131,6 +132,7 @@ static enum sr_api_error configure(struct sr_erasure_builder *builder,
     }
     if (state->epoch == 0) {
         add_earlier_members(builder);
+        sr_former_clusters_add_earlier(builder);
         /* The subject keys at a target are stored under this ID. Restored clusters keep it, and so
          * find those of their predecessors. */
         state->lineage = command->lineage;

@@ -32,6 +32,7 @@
 #include "storage/mvcc/store_internal.h"
 #include "storage/state/erasure/builder.h"
 #include "storage/state/erasure/configure.h"
+#include "storage/state/erasure/former_clusters.h"
 #include "storage/state/erasure/grace_period.h"
 #include "storage/state/erasure/key_copies.h"
 #include "storage/state/erasure/register.h"
@@ -71,6 +72,18 @@ static enum sr_api_error update_target(struct sr_erasure_builder *builder,
         }
     }
     return SR_API_ERASURE_INVALID;
+}
+
+static enum sr_api_error record_wipe(struct sr_erasure_builder *builder,
+                                     const Strongroom__ErasureWiped *wiped)
+{
+    const Strongroom__KeyCopy *copy = sr_erasure_copy(&builder->state, wiped->id);
+    bool is_cluster = copy != NULL && copy->kind == STRONGROOM__KEY_COPY__KIND__CLUSTER;
+    enum sr_api_error error = sr_key_copies_remove(&builder->state, &builder->holders, wiped);
+    if (error == SR_API_NONE && is_cluster) {
+        sr_former_clusters_note_wipe(builder, wiped->id);
+    }
+    return error;
 }
 
 /* Marks the erasures up to @number as complete. The proposer's view may be outdated, so this checks
@@ -140,7 +153,7 @@ static int dispatch(struct sr_erasure_builder *builder, const struct sr_change *
     case STRONGROOM__ERASURE_CHANGE__CHANGE_LOCATION:
         return sr_reject(err, sr_key_copies_set_location(state, command->location));
     case STRONGROOM__ERASURE_CHANGE__CHANGE_WIPED:
-        return sr_reject(err, sr_key_copies_remove(state, &builder->holders, command->wiped));
+        return sr_reject(err, record_wipe(builder, command->wiped));
     default:
         /* Only the steps of one subject remain. A command without a known change does
          * not get past unpacking. */

@@ -19,6 +19,7 @@
 #include <string.h>
 
 #include "proto/rejection.h"
+#include "storage/state/erasure/former_clusters.h"
 #include "storage/state/policy_change/step_internal.h"
 
 /* A manifest is chained to the earlier ones, so the newest stand for all. Backups that do not fit
@@ -107,6 +108,8 @@ int sr_discard_carry_out(struct sr_policy_step *step, Strongroom__V1__PendingAct
     if (discard->has_missing_backups) {
         SR_TRY(sr_backup_discard_missing(step->store, discard->cluster_id, step->err));
     }
+    /* The takeover may not have known that cluster, whose disks have subject keys too. */
+    SR_TRY(sr_former_clusters_apply(step->store, &discard->cluster_id, 1, step->err));
     /* The argument false leaves unchanged whether a takeover has missed any of its sources. */
     return sr_backup_inherit(step->store, added, false, step->err);
 }

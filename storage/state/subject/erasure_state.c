@@ -41,6 +41,7 @@ static bool is_valid(const Strongroom__ErasureState *state)
            state->n_pending <= SR_ERASURES_LISTED_MAX &&
            state->n_members + state->n_targets <= SR_KEY_HOLDERS_MAX &&
            state->n_copies <= SR_KEY_COPIES_MAX &&
+           state->n_wiped_clusters <= SR_WIPED_CLUSTERS_MAX &&
            state->n_previous_clusters <= SR_PREVIOUS_CLUSTERS_MAX;
 }
 
