@@ -51,6 +51,7 @@ struct promote {
     struct losses losses;     /* that the operator has accepted */
     uint64_t consent_cluster; /* for a promotion of this cluster; 0: there is no consent yet */
     uint64_t consent_index;   /* the end of its source's log at that time */
+    uint64_t consent_term;    /* of that entry */
     uint64_t limit_ms;        /* when the run times out, since the start */
     /* The number of standbys that a cancellation has returned to their leader. */
     size_t attached;
@@ -156,7 +157,8 @@ static struct survey_peer *source_to_query(struct promote *promote,
         return NULL;
     }
     bool has_consent = promote->consent_cluster == step->request.cluster_id &&
-                       source->status->last_index >= promote->consent_index;
+                       source->status->last_index >= promote->consent_index &&
+                       source->status->last_term >= promote->consent_term;
     return has_consent ? NULL : source;
 }
 
@@ -179,7 +181,7 @@ static int get_consent(struct promote *promote, struct survey_peer *source,
     /* An interrupted run has already promoted this source. It is now compared with its own
      * followers, whose writes are not lost. */
     if (source->status->header->cluster_id != step->request.cluster_id) {
-        comparison.lost_revisions = 0;
+        comparison.has_later_writes = false;
     }
     uint64_t prompted_ms = sr_clock_monotonic_ms();
     if (promote_get_consent(&promote->losses, &comparison, option_text(ctx, "--accept", NULL),
@@ -189,6 +191,7 @@ static int get_consent(struct promote *promote, struct survey_peer *source,
     }
     promote->consent_cluster = step->request.cluster_id;
     promote->consent_index = source->status->last_index;
+    promote->consent_term = source->status->last_term;
     /* The time that the operator has spent at the prompt does not count toward the timeout. */
     promote->limit_ms += sr_clock_monotonic_ms() - prompted_ms;
     /* The standbys accept only recent statuses, and those in the request may have become too old

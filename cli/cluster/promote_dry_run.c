@@ -7,8 +7,9 @@
  * also lets the source read the backup targets for later changes of access, which a promotion would
  * merge. Finally, it runs the planner of the real command, so that both report the same obstacles.
  *
- * The number of lost revisions is an estimate. Unreachable members may have more, and entries that
- * the source has not applied yet may have some of them.
+ * The number of lost revisions is an estimate. Unreachable members may have more, and so may the
+ * entries that a member has not applied. Those that the source has not applied may have some of
+ * them.
  */
 #include "cli/cluster/promote_dry_run.h"
 
@@ -65,6 +66,11 @@ static void print_text(const struct promote_comparison *loss, const char *name, 
     }
     printf("members        revision %" PRId64 " (%+" PRId64 ")\n", loss->member_revision,
            loss->member_revision - revision);
+    if (loss->member_index != 0) {
+        printf("               a member's log reaches entry %" PRIu64
+               ", and may have more writes than that\n",
+               loss->member_index);
+    }
     if (loss->backup_revision > 0) {
         printf("backups        revision %" PRId64 " (%+" PRId64 ")\n", loss->backup_revision,
                loss->backup_revision - revision);
@@ -72,8 +78,8 @@ static void print_text(const struct promote_comparison *loss, const char *name, 
         printf("backups        unknown: no standby has read a target\n");
     }
     printf("lost           %" PRId64
-           " known revisions, and any that only unreachable members have\n",
-           loss->lost_revisions);
+           " known revisions, and any that %sonly unreachable members have\n",
+           loss->lost_revisions, loss->member_index != 0 ? "are in that log, or that " : "");
     printf("merged         %" PRIu64 " later changes of access from the backups\n",
            loss->backups->rows);
     /* Adding a loss prints it, in the same form as in a real run. */
@@ -113,7 +119,7 @@ static json_t *losses_json(const struct promote_comparison *loss)
     for (size_t i = 0; i < loss->backups->n_losses; i++) {
         append_loss(list, loss->backups->losses[i]->text, loss->backups->losses[i]->detail);
     }
-    if (loss->lost_revisions > 0) {
+    if (loss->has_later_writes) {
         append_loss(list, loss->later_writes.text, loss->later_writes.detail);
     }
     return list;
@@ -145,7 +151,7 @@ int promote_dry_run(struct survey *survey, struct sr_failover_run *run, uint64_t
         obstacle = PROMOTE_REVOKED_TEXT;
     }
     /* A rehearsal is an exercise that stops no other cluster, so it needs no consent. */
-    if (obstacle == NULL && (backups->n_losses > 0 || loss.lost_revisions > 0) &&
+    if (obstacle == NULL && (backups->n_losses > 0 || loss.has_later_writes) &&
         !run->is_rehearsal) {
         obstacle = "its losses need your consent";
     }

@@ -4,7 +4,9 @@
  *
  * One loss is that a member or the backups have later writes. It is found from what the survey and
  * the source have read anyway, so a lost region adds no wait. The dry run shows the same
- * comparison.
+ * comparison. The text of that loss names both what is kept and what the others have. With only the
+ * latter, a consent would also cover a source with a shorter log, which replaces one that has
+ * failed.
  *
  * The others are reasons why the new cluster may lack changes of access that the backups have. The
  * source, which is the standby whose log the new cluster continues, reads the backup targets twice:
@@ -45,27 +47,92 @@ static bool has_entries(const sr_failover_status *source, uint64_t index, uint64
     return source->last_index >= index && source->last_term >= term;
 }
 
-static void describe_later_writes(struct promote_comparison *comparison, bool is_forced)
+/* Appends the names of the standbys in @region that respond, and a terminating 0. A standby that is
+ * ahead of @source is omitted, because the plan has passed it over. */
+static void list_candidates(const struct sr_failover_survey *survey, const char *region,
+                            const sr_failover_status *source, struct sr_buf *out)
 {
-    int64_t revision = comparison->kept_revision + comparison->lost_revisions;
-    const char *advice =
-        comparison->member_revision == revision
-            ? "a member has them. To keep them, let the standbys catch up, or else use `takeover "
-              "recover` with its disk. If you accept, `takeover export-lost` there exports them"
-            : "the backups have them. To keep them, use `takeover restore`, which takes longer. If "
-              "you accept, they stay at the target as a remainder";
-    char detail[SR_ERR_TEXT_MAX];
+    /* The order is that of the membership, because the order of the responses varies. */
+    for (size_t i = 0; i < source->membership->n_members; i++) {
+        const Strongroom__MemberInfo *member = source->membership->members[i];
+        for (size_t k = 0; k < survey->count; k++) {
+            const sr_failover_status *status = survey->statuses[k];
+            if (status->header->member_id == member->id &&
+                status->header->cluster_id == source->header->cluster_id &&
+                sr_is_acceptor(source->membership, region, member->id) &&
+                has_entries(source, status->last_index, status->last_term)) {
+                sr_buf_append_text(out, out->size > 0 ? ", " : "");
+                sr_buf_append_text(out, member->name);
+            }
+        }
+    }
+    sr_buf_append_u8(out, 0);
+}
+
+/* Sets @out to the extent of the loss, and its remedy. */
+static void write_detail(const struct promote_comparison *comparison, char out[SR_ERR_TEXT_MAX])
+{
+    static const char of_member[] =
+        "a member has them. To keep them, let the standbys catch up, or else use `takeover "
+        "recover` with its disk. If you accept, `takeover export-lost` there exports them";
+    static const char of_backups[] =
+        "the backups have them. To keep them, use `takeover restore`, which takes longer. If "
+        "you accept, they stay at the target as a remainder";
     const sr_failover_status *source = comparison->source;
-    (void)snprintf(detail, sizeof(detail), "%" PRId64 " revisions after %" PRId64 "%s; %s",
-                   comparison->lost_revisions, comparison->kept_revision,
-                   source->last_index > source->applied_index
-                       ? ", unless they are among the entries that the source has not applied yet"
-                       : "",
-                   advice);
-    /* A forced promotion replaces a cluster that may still accept writes. With a revision in the
-     * text, no digest would then be valid for the next run. */
-    comparison->later_writes = is_forced ? *SR_LOSS(STANDBY_FALLING_BEHIND, detail)
-                                         : *SR_LOSS(STANDBY_BEHIND, detail, revision);
+    int64_t revision = comparison->kept_revision + comparison->lost_revisions;
+    if (comparison->lost_revisions > 0) {
+        bool is_of_member = comparison->member_revision == revision;
+        (void)snprintf(
+            out, SR_ERR_TEXT_MAX, "%" PRId64 " revisions after %" PRId64 "%s; %s%s",
+            comparison->lost_revisions, comparison->kept_revision,
+            source->last_index > source->applied_index
+                ? ", unless they are among the entries that the source has not applied yet"
+                : "",
+            is_of_member ? of_member : of_backups,
+            !is_of_member && comparison->member_index != 0
+                ? ". The log of a member may have them too, and further ones"
+                : "");
+    } else if (comparison->member_index != 0) {
+        (void)snprintf(out, SR_ERR_TEXT_MAX,
+                       "the source lacks log entries, which may be acknowledged writes, or only "
+                       "internal or uncommitted ones; %s",
+                       of_member);
+    } else {
+        (void)snprintf(out, SR_ERR_TEXT_MAX,
+                       "none is known yet. To lose none, use `strongroom cluster switchover`");
+    }
+}
+
+static struct sr_loss describe_later_writes(const struct promote_comparison *comparison,
+                                            const char *detail)
+{
+    char revision[48] = "";
+    char entry[48] = "";
+    char end[sizeof(revision) + sizeof(entry) + sizeof(" and ")];
+    if (comparison->lost_revisions > 0) {
+        (void)snprintf(revision, sizeof(revision), "revision %" PRId64,
+                       comparison->kept_revision + comparison->lost_revisions);
+    }
+    if (comparison->member_index != 0) {
+        (void)snprintf(entry, sizeof(entry), "entry %" PRIu64, comparison->member_index);
+    }
+    (void)snprintf(end, sizeof(end), "%s%s%s", revision,
+                   revision[0] != '\0' && entry[0] != '\0' ? " and " : "", entry);
+    return *SR_LOSS(STANDBY_BEHIND, detail, comparison->source->last_index,
+                    comparison->source->last_term, end);
+}
+
+/* A forced promotion replaces a cluster that may still accept writes, and does not wait to find
+ * out. So it has this loss even if the source has caught up at this moment. The logs keep growing,
+ * and the standbys overtake each other, so no digest with a position or with the source's name
+ * would be valid for the next run. The text names the standbys from which the source is chosen
+ * instead. */
+static struct sr_loss describe_forced(const struct sr_failover_survey *survey, const char *region,
+                                      const sr_failover_status *source, const char *detail)
+{
+    SR_AUTO(sr_buf_close) struct sr_buf names = {0};
+    list_candidates(survey, region, source, &names);
+    return *SR_LOSS(STANDBY_FALLING_BEHIND, detail, (const char *)names.data);
 }
 
 struct promote_comparison promote_compare(const struct sr_failover_survey *survey,
@@ -94,11 +161,23 @@ struct promote_comparison promote_compare(const struct sr_failover_survey *surve
         if (has_entries(source, status->applied_index, status->last_term)) {
             result.kept_revision = larger(result.kept_revision, status->revision);
         }
+        /* Revisions show only what a member has applied. A voter that has restarted, or has not
+         * learned of the last commit, can have acknowledged writes beyond that. */
+        if (!has_entries(source, status->last_index, status->last_term) &&
+            status->last_index > result.member_index) {
+            result.member_index = status->last_index;
+        }
     }
     result.lost_revisions =
         larger(larger(result.member_revision, result.backup_revision) - result.kept_revision, 0);
-    if (result.lost_revisions > 0) {
-        describe_later_writes(&result, run->force);
+    /* A rehearsal stops no cluster, so it loses none of that cluster's further writes. */
+    bool is_forced = run->force && !run->is_rehearsal;
+    result.has_later_writes = is_forced || result.lost_revisions > 0 || result.member_index != 0;
+    if (result.has_later_writes) {
+        char detail[SR_ERR_TEXT_MAX];
+        write_detail(&result, detail);
+        result.later_writes = is_forced ? describe_forced(survey, run->region, source, detail)
+                                        : describe_later_writes(&result, detail);
     }
     return result;
 }
@@ -111,7 +190,7 @@ void promote_list_losses(struct losses *losses, const struct promote_comparison 
         const Strongroom__V1__FailoverLoss *loss = comparison->backups->losses[i];
         losses_add(losses, loss->detail, "%s", loss->text);
     }
-    if (comparison->lost_revisions > 0) {
+    if (comparison->has_later_writes) {
         losses_list(losses, &comparison->later_writes);
     }
 }

@@ -3,7 +3,8 @@
  * Handles the losses of a promotion (decision 0203). The new cluster continues the log of one
  * standby, the source, and merges later changes of users, holds, and erasures from the backups. A
  * loss is a reason why it may lack some of those, such as a target that cannot be read. Later
- * records are not merged, so it is also a loss if a member or the backups have any (decision 0501).
+ * records are not merged, so it is also a loss if a member or the backups may have any (decision
+ * 0501).
  *
  * The source reads the targets, because the operator's machine need not have their credentials or a
  * recovery key. The command gets consent before the standbys decide anything. The source then reads
@@ -34,8 +35,13 @@ struct promote_comparison {
     int64_t backup_revision;                             /* 0: unknown */
     /* The source's log is known to reach this revision, although it may not have applied it yet. */
     int64_t kept_revision;
-    int64_t lost_revisions;      /* how far a member or the backups are ahead of that */
-    struct sr_loss later_writes; /* describes those, unless they are 0 */
+    int64_t lost_revisions; /* how far a member or the backups are ahead of that */
+    /* The highest end of a member's log that has entries which the source's lacks; 0: none has.
+     * They need not be applied, so lost_revisions can be 0 although they are acknowledged writes.
+     */
+    uint64_t member_index;
+    bool has_later_writes;       /* one of those two shows a loss, or the promotion is forced */
+    struct sr_loss later_writes; /* describes it */
 };
 
 /* Compares @source with the statuses of @survey, and with @backups. Calls no member. @run is the

@@ -51,10 +51,16 @@ def promote(cluster, *options, nodes=None, client="failover", loss=None):
 
 
 def rejected_promotion(cluster, *options, nodes=None, client="failover"):
-    """Returns the error of a promotion that must fail."""
-    done = cluster.strongroom(
-        "cluster", "promote", *options, nodes=nodes or cluster.secondary, client=client, check=False
-    )
+    """Returns the error of a promotion that must fail. It accepts the loss of later writes, which --force always has."""
+
+    def run(*more):
+        return cluster.strongroom(
+            "cluster", "promote", *options, *more, nodes=nodes or cluster.secondary, client=client, check=False
+        )
+
+    done = run()
+    if "--force" in options and losses(done):
+        done = run("--accept", digest_of(done, LATER_WRITES))
     assert done.returncode == 1, done.stdout + done.stderr
     return done.stderr
 

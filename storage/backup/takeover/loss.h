@@ -174,11 +174,13 @@
       "add it to cluster.members, unless it must not return")                                      \
     /* Only a promotion has these. It announces nothing in advance, and has no recovery key. */    \
     X(STANDBY_BEHIND, false,                                                                       \
-      "a member or the backups have later writes, up to revision %" PRId64 ": they are not "       \
-      "included",                                                                                  \
+      "later writes are not included: the source's log ends at entry %" PRIu64 " of term %" PRIu64 \
+      ", but a member or the backups reach %s",                                                    \
       "to keep them, recover from that member's disk, or restore from the backups")                \
     X(STANDBY_FALLING_BEHIND, false,                                                               \
-      "a member or the backups have later writes: they are not included",                          \
+      "later writes are not included: the old cluster may still accept them, and only the "        \
+      "longest "                                                                                   \
+      "log of %.600s is kept",                                                                     \
       "to keep them, let the standbys catch up, and use a switchover")                             \
     X(STANDBY_UNREACHABLE, true,                                                                   \
       "%.300s cannot be read: any later changes of users, the policy, holds, and erasures there"   \

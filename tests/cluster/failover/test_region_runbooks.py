@@ -329,7 +329,7 @@ def test_a_promotion_needs_consent_to_lose_writes_that_the_backups_have(make):
     assert (plan["source"], plan["last_revision"], plan["backup_revision"]) == ("s1", kept, last)
     assert (plan["lost_revisions"], plan["obstacle"]) == (2, "its losses need your consent")
     rejected = cluster.strongroom("takeover", "promote", client="failover", check=False)
-    assert losses(rejected) == [loss["text"] for loss in plan["losses"]] and f"revision {last}:" in losses(rejected)[0]
+    assert losses(rejected) == [loss["text"] for loss in plan["losses"]] and f"revision {last}" in losses(rejected)[0]
     assert rejected.returncode == 1 and "use `takeover restore`" in rejected.stdout
     assert step(s1, "Status").round == 0
     promote(cluster, loss=LATER_WRITES)
@@ -352,7 +352,7 @@ def test_a_promotion_needs_consent_to_lose_writes_that_a_running_member_has(make
     s1.start()
     wait_leaderless([s1])
     rejected = cluster.strongroom("takeover", "promote", nodes=[s1], client="failover", check=False)
-    assert rejected.returncode == 1 and f"up to revision {last}:" in losses(rejected)[0], rejected.stdout
+    assert rejected.returncode == 1 and f"reach revision {last}" in losses(rejected)[0], rejected.stdout
     assert "use `takeover recover`" in rejected.stdout and step(s1, "Status").round == 0
     promote(cluster, nodes=[s1], loss=LATER_WRITES)
     assert records(s1) == {b"a": b"1"}

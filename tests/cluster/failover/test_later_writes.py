@@ -1,0 +1,84 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Tests that the consent to a promotion covers exactly the writes that it can lose (decision 0501)."""
+
+import pytest
+
+from harness import failover
+from harness.backup.site import Site
+from harness.backup.takeover import LATER_WRITES, digest_of, losses
+from harness.cluster import wait_for
+from harness.erasure.cluster import put, records
+
+
+@pytest.fixture
+def start(tmp_path):
+    """Starts a cluster without backups, so that only its members show later writes."""
+    made = []
+
+    def start_site(voters, standbys):
+        made.append(Site(tmp_path, size=voters, standbys=standbys))
+        for node in made[0].nodes:
+            node.backup = None
+            node.write_config()
+        made[0].cluster.start()
+        return made[0].cluster
+
+    yield start_site
+    made[0].close()
+
+
+def promote(cluster, node, *options):
+    return cluster.strongroom("takeover", "promote", *options, nodes=[node], client="failover", check=False)
+
+
+def test_a_write_that_a_voter_has_not_applied_is_a_loss(start):
+    cluster = start(2, 1)
+    n1, n2, s1 = cluster.nodes
+    failover.replicate(cluster)
+    assert s1.stop() == 0
+    put(cluster.wait_leader(), b"a", b"acknowledged")
+    failover.lose([n1, n2])
+    n1.start()  # from its last flush, which usually precedes the write
+    s1.start()
+    failover.wait_leaderless([n1, s1])
+    plan = failover.promote(cluster, "--dry-run", nodes=[s1])
+    assert plan["obstacle"] == "its losses need your consent"
+    rejected = promote(cluster, s1)
+    assert losses(rejected) == [loss["text"] for loss in plan["losses"]]
+    assert losses(rejected)[0].endswith(f"entry {failover.step(n1, 'Status').last_index}")
+    assert "use `takeover recover`" in rejected.stdout and failover.step(s1, "Status").round == 0
+    assert promote(cluster, s1, "--accept", digest_of(rejected, LATER_WRITES)).returncode == 0
+    assert records(s1) == {}
+
+
+@pytest.mark.parametrize("is_forced", [False, True])
+def test_a_consent_does_not_cover_a_source_with_a_shorter_log(start, is_forced):
+    cluster = start(2, 3)
+    n1, n2, s1, s2, s3 = cluster.nodes
+    options = ("--force", *failover.second_certificate(cluster)) if is_forced else ()
+    failover.replicate(cluster)
+    assert s2.stop() == s3.stop() == 0
+    put(cluster.wait_leader(), b"a", b"on s1")
+    failover.replicate(cluster, [s1])
+    assert s1.stop() == 0
+    last = put(cluster.wait_leader(), b"b", b"on no standby")
+    wait_for(lambda: failover.step(n1, "Status").revision == last, "n1 to apply the write")
+    n2.kill()
+    failover.wait_leaderless([n1])  # or the standbys would catch up
+    for node in s1, s2, s3:
+        node.start()
+    failover.wait_leaderless([s1, s2, s3])
+    digest = digest_of(promote(cluster, s2, *options), LATER_WRITES)
+    s1.kill()
+    assert digest_of(promote(cluster, s2, *options, "--accept", digest), LATER_WRITES) != digest
+    assert failover.step(s2, "Status").round == 0
+
+
+def test_a_forced_promotion_needs_consent_although_its_source_has_caught_up(start):
+    cluster = start(1, 1)
+    n1, s1 = cluster.nodes
+    options = "--force", *failover.second_certificate(cluster)
+    failover.replicate(cluster)
+    digest = digest_of(promote(cluster, s1, *options), LATER_WRITES)
+    put(n1, b"a", b"does not invalidate the digest")
+    assert promote(cluster, s1, *options, "--accept", digest).returncode == 0
