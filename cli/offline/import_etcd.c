@@ -59,7 +59,8 @@ static void print_created(const struct import *import, const struct sr_from_etcd
         "%s\nstart strongroomd with %s; " SR_CREATE_JOIN_HINT "\n",
         import->config->data_dir, created->member_id, created->cluster_id, created->result.versions,
         created->result.revision, created->result.final_revision,
-        import->skips_revisions ? ", with all earlier ones compacted" : "", import->config_path);
+        import->skips_revisions ? ", with all earlier ones compacted" : "", import->config_path,
+        sr_config_self(import->config)->peer_address);
     /* The import is consistent, but switching the clients to it would lose those writes. For a
      * file, etcd_revision is 0, because nothing shows whether etcd has continued. */
     if (import->etcd_revision > created->result.revision) {

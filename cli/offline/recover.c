@@ -178,16 +178,19 @@ static int read_control_rows(struct sr_store *store, struct sr_buf *out, struct 
     return sr_control_read(view, 0, out, err);
 }
 
-static int plan_members(struct recover *recover, const Strongroom__Membership *membership,
-                        uint64_t written_ms)
+static int plan_members(struct recover *recover, const struct sr_recovery_source *best,
+                        const struct takeover_parent *parent)
 {
+    SR_SHARED const Strongroom__Membership *membership = sr_store_membership(best->store);
     struct sr_expected_members members;
-    sr_expected_members(membership, written_ms, &members);
-    return takeover_plan_members(recover->config, (struct old_members){members.list, members.count},
-                                 &recover->takeover.losses, &recover->err);
+    sr_expected_members(membership, best->written_ms, &members);
+    return takeover_plan_members(&recover->takeover, parent,
+                                 (struct old_members){members.list, members.count}, recover->config,
+                                 &recover->err);
 }
 
-static int survey_and_plan(struct recover *recover, const struct takeover_parent *parent)
+static int survey_and_plan(struct recover *recover, const struct sr_recovery_source *best,
+                           const struct takeover_parent *parent)
 {
     struct takeover *takeover = &recover->takeover;
     /* The most recent disk can lack revisions that another has, if the two have diverged. */
@@ -197,6 +200,11 @@ static int survey_and_plan(struct recover *recover, const struct takeover_parent
     }
     SR_TRY(
         takeover_survey(takeover, recover->config, &recover->destination, parent, &recover->err));
+    SR_TRY(plan_members(recover, best, parent));
+    /* A cluster without backup targets stores no heartbeats, so its members are also checked
+     * directly. */
+    sr_recover_detect_live_members(recover->config, recover->sources, recover->opened,
+                                   add_sign_of_life, &takeover->losses);
     takeover_start_watch(takeover, parent);
     return takeover_plan(takeover, recover->ctx, recover->config, parent, &recover->err);
 }
@@ -243,7 +251,6 @@ static int plan_takeover(struct recover *recover, const struct sr_recovery_sourc
     if (recover->rehearsal_ms != 0) {
         return takeover_rehearse(takeover, recover->config, &parent, &recover->err);
     }
-    SR_TRY(plan_members(recover, membership, best->written_ms));
     /* The new cluster has the contents of the backups that this disk has recorded. It also lacks
      * whatever the parent's own takeover has missed, which may be a legal hold, so that flag is
      * passed on. */
@@ -258,11 +265,7 @@ static int plan_takeover(struct recover *recover, const struct sr_recovery_sourc
         losses_list(&takeover->losses,
                     SR_LOSS(SUPERSEDED_DISKS, NULL, sr_generation_text(&recover->newest, text)));
     }
-    /* A cluster without backup targets stores no heartbeats, so its members are also checked
-     * directly. */
-    sr_recover_detect_live_members(recover->config, recover->sources, recover->opened,
-                                   add_sign_of_life, &takeover->losses);
-    return survey_and_plan(recover, &parent);
+    return survey_and_plan(recover, best, &parent);
 }
 
 static int make_cluster(struct recover *recover)
@@ -296,7 +299,7 @@ static int make_cluster(struct recover *recover)
                   created.revision);
     takeover_print_merged(&created.merged);
     output_result(NULL, "start strongroomd with %s; " SR_CREATE_JOIN_HINT "\n",
-                  recover->config_path);
+                  recover->config_path, sr_config_self(recover->config)->peer_address);
     return SR_OK;
 }
 

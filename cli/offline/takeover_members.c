@@ -3,20 +3,97 @@
  * The new cluster reserves a slot for each node in cluster.members (node/datadir/create.c), and
  * such a node receives all data. But no change of the membership updates that list. The file of an
  * initial member still has machines that were retired years ago, and that of a later member has
- * only itself. So the members of the source decide:
+ * only itself. So the old members decide:
  *
  * - A configuration with cluster.join cannot have a list, and gets those members.
  * - A list may be outdated, or may be edited on purpose, as to exclude a stolen machine or to move
  *   to another region. The two look alike, so it is neither trusted nor overridden: a difference is
  *   a loss, which the operator must remove or accept.
+ *
+ * The machines do not go back in time with the records. The source may be an earlier cluster, or an
+ * old disk, so the old members are those of the latest trusted backup, if that is later.
  */
 #include "cli/offline/takeover_members.h"
 
+#include <inttypes.h>
+#include <stdio.h>
 #include <string.h>
 
 #include "base/alloc.h"
 #include "cli/util/output.h"
 #include "cli/util/progress.h"
+
+/* The last known members. It may point into itself, and borrows from the takeover. */
+struct latest_members {
+    struct old_members old;
+    Strongroom__Generation generation; /* of their cluster */
+    bool is_of_source;
+    Strongroom__MemberInfo *list[SR_MEMBERS_MAX];
+    Strongroom__MemberInfo entries[SR_MEMBERS_MAX];
+};
+
+/* Returns the latest backups that list members and are later than the source, or NULL. The reader
+ * has no digests of backups whose signer is unknown or rejected, so a forger names no members. */
+static struct sr_fetched_backups *find_later_backups(struct sr_takeover_reader *reader,
+                                                     const struct takeover_parent *parent)
+{
+    struct sr_fetched_backups *latest = NULL;
+    const Strongroom__Generation *generation = &parent->generation;
+    uint64_t index = parent->index;
+    for (struct sr_reader_item *item = reader->items; item != NULL; item = item->next) {
+        struct sr_fetched_backups *fetched = &item->read.fetched;
+        if (fetched->digest_count == 0 || fetched->member_count == 0 ||
+            sr_trust_excludes(&reader->trust, item->read.source.cluster_id)) {
+            continue;
+        }
+        /* Log indexes can be compared only within one cluster. */
+        if (fetched->generation.cluster_id == generation->cluster_id
+                ? fetched->index > index
+                : sr_generation_is_higher(&fetched->generation, generation)) {
+            latest = fetched;
+            generation = &fetched->generation;
+            index = fetched->index;
+        }
+    }
+    return latest;
+}
+
+static void find_latest_members(struct takeover *takeover, const struct takeover_parent *parent,
+                                struct old_members of_source, struct latest_members *ret)
+{
+    struct sr_fetched_backups *later = find_later_backups(&takeover->reader, parent);
+    *ret = (struct latest_members){
+        .old = of_source, .generation = parent->generation, .is_of_source = later == NULL};
+    if (later == NULL) {
+        return;
+    }
+    for (size_t i = 0; i < later->member_count; i++) {
+        struct sr_fetched_member *member = &later->members[i];
+        Strongroom__MemberInfo *entry = ret->list[i] = &ret->entries[i];
+        strongroom__member_info__init(entry);
+        entry->name = member->name;
+        entry->zone = member->zone;
+        entry->region = member->region;
+        entry->peer_address = member->peer_address;
+        entry->voter = member->is_voter;
+        entry->standby = member->is_standby;
+    }
+    ret->old = (struct old_members){ret->list, later->member_count};
+    ret->generation = later->generation;
+}
+
+/* Whether a cluster above @generation has served. Its members are unknown if it has no backups, or
+ * if they are unreadable or not trusted. */
+static bool has_successor(const struct takeover *takeover, const Strongroom__Generation *generation)
+{
+    for (size_t i = 0; i < takeover->clusters.count; i++) {
+        const struct takeover_cluster *cluster = &takeover->clusters.list[i];
+        if (cluster->has_served && takeover_cluster_is_later(cluster, generation)) {
+            return true;
+        }
+    }
+    return false;
+}
 
 /* A configuration has no such role. As a voter, a learner would change the size of the quorum. */
 static bool is_learner(const Strongroom__MemberInfo *member)
@@ -88,17 +165,40 @@ static int adopt_members(struct sr_config *config, struct old_members old, struc
                             config->name);
 }
 
-static void list_differences(const struct sr_config *config, struct old_members old,
-                             struct losses *losses)
+/* Lists the nodes that get a slot, although they may be retired machines. @is_outdated: a later
+ * cluster than that of @latest has served. */
+static void list_doubtful(const struct sr_config *config, const struct latest_members *latest,
+                          bool is_outdated, struct losses *losses)
 {
+    bool is_adopted = config->cluster.join != NULL;
+    char detail[SR_ERR_TEXT_MAX];
+    (void)snprintf(detail, sizeof(detail),
+                   "the latest backup, of cluster %016" PRIx64
+                   ", does not list it. If that machine "
+                   "is retired, %s cluster.members",
+                   latest->generation.cluster_id,
+                   is_adopted ? "replace cluster.join by a list in" : "delete it from");
     /* Certificates are bound to names, so an old name at another address admits no other holder.
      * This node needs no slot, whatever its name is. */
-    for (unsigned i = 0; old.count > 0 && i < config->cluster.members_count; i++) {
+    for (unsigned i = 0; latest->old.count > 0 && i < config->cluster.members_count; i++) {
         const struct sr_config_member *listed = &config->cluster.members[i];
-        if (listed != sr_config_self(config) && !has_name(old, listed->name)) {
-            losses_list(losses, SR_LOSS(UNKNOWN_MEMBER, NULL, listed->name, listed->peer_address));
+        if (listed == sr_config_self(config)) {
+            continue;
+        }
+        bool is_known = has_name(latest->old, listed->name);
+        const char *cause = is_known || latest->is_of_source ? NULL : detail;
+        if (is_adopted && (!is_known || is_outdated)) {
+            losses_list(losses,
+                        SR_LOSS(UNCONFIRMED_MEMBER, cause, listed->name, listed->peer_address));
+        } else if (!is_known) {
+            losses_list(losses, SR_LOSS(UNKNOWN_MEMBER, cause, listed->name, listed->peer_address));
         }
     }
+}
+
+static void list_omitted(const struct sr_config *config, struct old_members old,
+                         struct losses *losses)
+{
     /* A list without any of the old machines describes another site, where none is missing. */
     bool is_same_site = false;
     for (size_t i = 0; i < old.count; i++) {
@@ -113,8 +213,10 @@ static void list_differences(const struct sr_config *config, struct old_members 
     }
 }
 
-static void print_members(const struct sr_config *config, struct old_members old)
+static void print_members(const struct sr_config *config, const struct latest_members *latest,
+                          bool is_outdated)
 {
+    struct old_members old = latest->old;
     progress_clear();
     if (old.count == 0) {
         output_result(NULL, "  old members  unknown, so check that no node below is retired\n");
@@ -127,6 +229,16 @@ static void print_members(const struct sr_config *config, struct old_members old
                       : is_learner(member) ? ", learner"
                                            : "");
     }
+    if (!latest->is_of_source) {
+        output_result(NULL, "  %-12s as of a later backup, of cluster %016" PRIx64 "\n", "",
+                      latest->generation.cluster_id);
+    }
+    if (old.count > 0 && is_outdated) {
+        output_result(NULL,
+                      "  %-12s those of a later cluster are unknown, so check that no node below "
+                      "is retired\n",
+                      "");
+    }
     for (unsigned i = 0; i < config->cluster.members_count; i++) {
         const struct sr_config_member *member = &config->cluster.members[i];
         output_result(json_pack("{ss ss ss}", "type", "member", "name", member->name,
@@ -136,15 +248,23 @@ static void print_members(const struct sr_config *config, struct old_members old
     }
 }
 
-int takeover_plan_members(struct sr_config *config, struct old_members old, struct losses *losses,
+int takeover_plan_members(struct takeover *takeover, const struct takeover_parent *parent,
+                          struct old_members of_source, struct sr_config *config,
                           struct sr_err *err)
 {
+    struct latest_members latest;
+    find_latest_members(takeover, parent, of_source, &latest);
+    bool is_outdated = has_successor(takeover, &latest.generation);
+    /* The operator returns to the source's machines, as when undoing a promotion, which has removed
+     * the old voters. The source's members are then like a list, and each difference is a loss. */
+    bool returns = !has_name(latest.old, config->name) && has_name(of_source, config->name);
     if (config->cluster.join != NULL) {
-        SR_TRY(adopt_members(config, old, err));
+        SR_TRY(adopt_members(config, returns ? of_source : latest.old, err));
     }
-    print_members(config, old);
-    if (config->cluster.join == NULL) {
-        list_differences(config, old, losses);
+    print_members(config, &latest, is_outdated);
+    list_doubtful(config, &latest, is_outdated, &takeover->losses);
+    if (config->cluster.join == NULL || returns) {
+        list_omitted(config, latest.old, &takeover->losses);
     }
     return SR_OK;
 }

@@ -71,7 +71,8 @@ SR_FINDING_KIND(repair_blocked, SR_NOTICE,
 SR_FINDING_KIND(member_unclaimed, SR_WARNING,
                 "install and start its node, or run `strongroom member remove`");
 SR_FINDING_KIND(member_reserved, SR_WARNING,
-                "start its node with an empty data directory; see docs/operations/disaster.md");
+                "start its node with an empty data directory, and with that address in its "
+                "cluster.members or cluster.join.peers; see docs/operations/disaster.md");
 SR_FINDING_KIND(member_missing, SR_WARNING,
                 "add its node as in docs/operations/rebuild.md; if it is retired, run `strongroom "
                 "member add` and then `member remove` for it");
@@ -308,6 +309,7 @@ static void check_members(const struct sr_admin_options *node, const struct sr_a
                           struct sr_findings *findings)
 {
     const Strongroom__Membership *membership = view->membership;
+    const Strongroom__MemberInfo *self = sr_cluster_member(membership, node->member_id);
     check_alarms(membership, findings);
     for (size_t i = 0; i < membership->n_members; i++) {
         check_member(node, view, membership->members[i], findings);
@@ -317,8 +319,13 @@ static void check_members(const struct sr_admin_options *node, const struct sr_a
          * the data. */
         bool is_open = sr_clock_wall_ms() < membership->reserved_until_ms;
         const char *name = membership->reserved[i]->name;
-        add_if(findings, is_open, &member_reserved, name,
-               "has not claimed its reserved member slot");
+        /* Its configuration may be older than all nodes that run, and then names none of them. */
+        if (is_open) {
+            sr_findings_add(findings, &member_reserved, name,
+                            "%s has not claimed its reserved member slot, which it can do at %s",
+                            name,
+                            self != NULL ? self->peer_address : "the peer address of a member");
+        }
         add_if(findings, !is_open, &member_missing, name,
                "has not joined, and its reserved member slot has expired");
     }

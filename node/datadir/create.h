@@ -34,8 +34,11 @@
 /* For how long the other configured members can join without a token (decision 0121). The time is
  * limited, because a listed machine may have been stolen. */
 #define SR_RESERVED_HOURS 24
+/* A format, whose argument is the peer address of the new node. The other configurations may be
+ * older than that node, and then do not name it. */
 #define SR_CREATE_JOIN_HINT                                                                        \
-    "the other nodes join it if they start with an empty data_dir within 24 hours"
+    "the other nodes join it if they start with an empty data_dir within 24 hours, and have "      \
+    "%s in their cluster.members or cluster.join.peers"
 
 /* The records that the new cluster has. */
 struct sr_create_history {

@@ -55,7 +55,8 @@ static void print_created(const struct restore *restore, const struct sr_restore
                   "start strongroomd with %s%s%s; " SR_CREATE_JOIN_HINT
                   ":\ndocs/operations/disaster.md\n",
                   restore->config_path, restore->to != NULL ? " and data_dir: " : "",
-                  restore->to != NULL ? restore->destination.path : "");
+                  restore->to != NULL ? restore->destination.path : "",
+                  sr_config_self(restore->config)->peer_address);
     if (restore->rehearsal_ms != 0) {
         output_result(NULL, "this is a rehearsal: `strongroom takeover rehearsal-report` then "
                             "prints its RTO and RPO\n");

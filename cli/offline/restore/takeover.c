@@ -200,7 +200,8 @@ static int plan_members(struct restore *restore)
     const Strongroom__Manifest *newest = restore->plan->newest->body;
     bool is_distrusted = sr_trust_excludes(&restore->takeover.reader.trust, newest->cluster_id);
     struct old_members old = {newest->members, is_distrusted ? 0 : newest->n_members};
-    return takeover_plan_members(restore->config, old, &restore->takeover.losses, &restore->err);
+    return takeover_plan_members(&restore->takeover, &restore->parent, old, restore->config,
+                                 &restore->err);
 }
 
 static int survey_targets(struct restore *restore)
@@ -226,9 +227,9 @@ static int survey_targets(struct restore *restore)
         return takeover_rehearse(&restore->takeover, restore->config, &restore->parent,
                                  &restore->err);
     }
-    SR_TRY(plan_members(restore));
-    return takeover_survey(&restore->takeover, restore->config, &restore->destination,
-                           &restore->parent, &restore->err);
+    SR_TRY(takeover_survey(&restore->takeover, restore->config, &restore->destination,
+                           &restore->parent, &restore->err));
+    return plan_members(restore);
 }
 
 struct sr_subject_source restore_subject_source(struct restore *restore)

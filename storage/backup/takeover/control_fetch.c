@@ -19,10 +19,12 @@
 #include "storage/backup/takeover/control_fetch.h"
 
 #include <inttypes.h>
+#include <stdio.h>
 #include <string.h>
 
 #include "base/alloc.h"
 #include "base/check.h"
+#include "proto/generation.h"
 #include "storage/backup/restore/archive_start.h"
 #include "storage/target/versions.h"
 
@@ -307,6 +309,31 @@ static uint64_t describe_newest(struct sr_manifest *const *list, size_t count,
 
 /* The new cluster records these digests as inherited. It deletes the old cluster's subject keys
  * only if its own survey of the target finds nothing newer (decision 0205). */
+static void describe_members(const struct sr_plan *plan, struct sr_fetched_backups *ret)
+{
+    const Strongroom__Manifest *newest = plan->newest->body;
+    const struct sr_manifest *identity = sr_plan_identity(plan);
+    const Strongroom__Generation *generation = identity != NULL ? identity->body->generation : NULL;
+    ret->generation = sr_generation_first(plan->cluster_id);
+    if (generation != NULL) {
+        ret->generation.store_id = generation->store_id;
+        ret->generation.number = generation->number;
+        ret->generation.start_ms = generation->start_ms;
+        ret->generation.cluster_id = generation->cluster_id;
+    }
+    ret->member_count = 0;
+    for (size_t i = 0; i < newest->n_members && i < SR_MEMBERS_MAX; i++) {
+        const Strongroom__MemberInfo *member = newest->members[i];
+        struct sr_fetched_member *copy = &ret->members[ret->member_count++];
+        (void)snprintf(copy->name, sizeof(copy->name), "%s", member->name);
+        (void)snprintf(copy->zone, sizeof(copy->zone), "%s", member->zone);
+        (void)snprintf(copy->region, sizeof(copy->region), "%s", member->region);
+        (void)snprintf(copy->peer_address, sizeof(copy->peer_address), "%s", member->peer_address);
+        copy->is_voter = member->voter;
+        copy->is_standby = member->standby;
+    }
+}
+
 void sr_fetched_backups_of(const struct sr_plan *plan, struct sr_fetched_backups *ret)
 {
     describe_names(plan, plan->cluster_id, ret);
@@ -325,6 +352,7 @@ void sr_fetched_backups_of(const struct sr_plan *plan, struct sr_fetched_backups
             memcpy(ret->inherited[ret->inherited_count++], digest.data, SR_SHA256_BYTES);
         }
     }
+    describe_members(plan, ret);
     memcpy(ret->fingerprint, plan->fingerprint, sizeof(ret->fingerprint));
     /* The search for backups behind delete markers starts from these. They come from trusted
      * manifests, because an attacker can add a higher name. */

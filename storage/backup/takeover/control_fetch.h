@@ -14,6 +14,7 @@
 #ifndef SR_STORAGE_BACKUP_TAKEOVER_CONTROL_FETCH_H
 #define SR_STORAGE_BACKUP_TAKEOVER_CONTROL_FETCH_H
 
+#include "proto/member.h"
 #include "storage/backup/restore/plan.h"
 #include "storage/backup/takeover/delete_markers.h"
 #include "storage/state/backup/remainder.h"
@@ -51,6 +52,16 @@ struct sr_control_source {
     uint64_t reached_index;
 };
 
+/* A member as a manifest lists it. The strings are copies, because the manifest is freed. */
+struct sr_fetched_member {
+    char name[SR_NAME_BYTES_MAX + 1];
+    char zone[SR_NAME_BYTES_MAX + 1];
+    char region[SR_NAME_BYTES_MAX + 1];
+    char peer_address[SR_ADDRESS_BYTES_MAX + 1];
+    bool is_voter;
+    bool is_standby;
+};
+
 /* The backups of one cluster that a fetch has found at a target. */
 struct sr_fetched_backups {
     uint64_t cluster_id;
@@ -81,6 +92,10 @@ struct sr_fetched_backups {
     /* The digests of the manifests of earlier clusters that this one has inherited. */
     uint8_t inherited[SR_INHERITED_MAX][SR_SHA256_BYTES];
     size_t inherited_count;
+    /* As its manifests have signed it, whereas any writer of a target can announce another. */
+    Strongroom__Generation generation;
+    struct sr_fetched_member members[SR_MEMBERS_MAX]; /* of the newest manifest */
+    size_t member_count;                              /* 0: that is of feature level 1 */
 };
 
 /* Appends the rows of @source to the list @out, which the caller merges, and describes the backups

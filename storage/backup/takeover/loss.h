@@ -172,6 +172,10 @@
       "%s at %.200s was a member, but is not in cluster.members: the new cluster does not "        \
       "expect it",                                                                                 \
       "add it to cluster.members, unless it must not return")                                      \
+    X(UNCONFIRMED_MEMBER, false,                                                                   \
+      "%s at %.200s was a member, but a later cluster may have removed it: it can join, and then " \
+      "receives all data",                                                                         \
+      "if that machine is retired, replace cluster.join by a list in cluster.members")             \
     /* Only a promotion has these. It announces nothing in advance, and has no recovery key. */    \
     X(STANDBY_BEHIND, false,                                                                       \
       "later writes are not included: the source's log ends at entry %" PRIu64 " of term %" PRIu64 \

@@ -13,7 +13,7 @@ from harness.audit import cluster as audited
 from harness.backup.recover import RecoverySource, move, recover
 from harness.backup.remainders import wait_inherited
 from harness.backup.restore import BackedUpCluster, listing
-from harness.backup.takeover import JUST_STOPPED, UNREADABLE_BACKUPS, accept_losses
+from harness.backup.takeover import JUST_STOPPED, UNKNOWN_MEMBER, UNREADABLE_BACKUPS, accept_losses
 from harness.cluster import WAIT_TIMEOUT_S, free_port, wait_for
 from harness.erasure.cluster import PATTERN, erase, method, put, record_wipes, records, wait_complete
 from harness.erasure.investigator import Investigator
@@ -166,10 +166,8 @@ def test_the_announcement_stops_a_running_cluster_that_has_rotated_its_secret_si
     standby.kill()
     source = RecoverySource(standby)
     move(standby, "recovered")
-    assert (
-        accept_losses(recover(cluster, standby, [source], "--takeover-key", deployment.key), JUST_STOPPED).returncode
-        == 0
-    )
+    rejected = recover(cluster, standby, [source], "--takeover-key", deployment.key)
+    assert accept_losses(rejected, JUST_STOPPED, UNKNOWN_MEMBER).returncode == 0  # its file still lists the old voter
     standby.start()
     wait_for(standby.status, "the recovered node to start")
     found = step(standby, "Status")

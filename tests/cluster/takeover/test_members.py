@@ -2,6 +2,7 @@
 """Tests which nodes a restore or a recovery expects after the members have changed (decision 0500)."""
 
 import json
+import shutil
 import struct
 
 import pytest
@@ -9,7 +10,14 @@ import pytest
 from harness import members
 from harness.backup.recover import RecoverySource, backdate, recover
 from harness.backup.site import Site
-from harness.backup.takeover import OMITTED_MEMBER, UNKNOWN_MEMBER, accept_losses, losses
+from harness.backup.takeover import (
+    OMITTED_MEMBER,
+    SERVED_SINCE,
+    UNCONFIRMED_MEMBER,
+    UNKNOWN_MEMBER,
+    accept_losses,
+    losses,
+)
 from harness.cluster import wait_for
 from harness.process import preload
 
@@ -94,12 +102,44 @@ def test_a_later_member_expects_the_members_of_the_source(site, command):
     n3.start()
     assert missing(cluster, n3) == {("member_reserved", "n1")}
 
+    assert f"can do at {n3.peer_address}" in cluster.strongroom("status", nodes=[n3], check=False).stdout
+
     n3.join = None  # n1 must list a node that runs
     n1.write_config()
     n1.start()
     cluster.strongroom("member", "wait", "n1", nodes=[n3])
     assert missing(cluster, n3) == set()
     assert cluster.get("bed/7", nodes=[n1]) == "taken"
+
+
+@both_commands
+def test_a_node_that_a_later_cluster_has_removed_gets_no_slot(site, command):
+    cluster = site.cluster
+    n1, _, n3 = replace_n2_and_stop(site)
+    original = next(site.target.glob("generations/*")).name.rpartition("-")[2]
+    assert take_over(site, "restore", n3).returncode == 0
+    n3.start()
+    assert missing(cluster, n3) == {("member_reserved", "n1")}
+    cluster.untrack(n1)
+    members.add(cluster, n1, "--force")
+    cluster.strongroom("member", "remove", "n1", "--force")
+    assert missing(cluster, n3) == set()
+    cluster.put("bed/8", "taken")
+    cluster.strongroom("backup", "create")
+    site.back_up(cluster)
+    n3.kill()
+    later = n3.stored_cluster_id()
+    shutil.rmtree(n3.data_dir)
+    options = ("--cluster", original) if command == "restore" else ()
+
+    # The members of a distrusted cluster do not count, so nothing shows whether n1 is retired.
+    doubted = losses(take_over(site, command, n3, *options, "--distrust", later))
+    assert any(loss.startswith(f"n1 at {n1.peer_address} {UNCONFIRMED_MEMBER}") for loss in doubted), doubted
+
+    done = accept_losses(take_over(site, command, n3, *options), SERVED_SINCE)
+    assert done.returncode == 0, done.stderr
+    n3.start()
+    assert missing(cluster, n3) == set()
 
 
 @both_commands
@@ -123,7 +163,8 @@ def test_a_backup_of_level_1_needs_a_list(site):
     assert rejected.returncode == 1 and "delete cluster.join" in rejected.stderr and not n1.data_dir.exists()
     n1.join = None
     n1.write_config()
-    assert "old members  unknown" in take_over(site, "restore", n1).stdout
+    assert "old members  unknown" in (printed := take_over(site, "restore", n1).stdout)
+    assert f"have {n1.peer_address} in their cluster.members" in printed
     n1.start()
     assert missing(cluster, n1) == {("member_reserved", "n2")}
 

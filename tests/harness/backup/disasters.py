@@ -4,7 +4,15 @@
 import shutil
 
 from harness.backup import recover as recovering
-from harness.backup.takeover import SERVED_SINCE, TAKEN_OVER_SINCE, accept_losses, losses, wait_announced
+from harness.backup.takeover import (
+    SERVED_SINCE,
+    TAKEN_OVER_SINCE,
+    UNCONFIRMED_MEMBER,
+    UNKNOWN_MEMBER,
+    accept_losses,
+    losses,
+    wait_announced,
+)
 from harness.cluster import wait_for
 from harness.runbook import Runbook
 
@@ -84,7 +92,8 @@ def undo_takeover(deployment, old_members):
     assert any(SERVED_SINCE in loss or TAKEN_OVER_SINCE in loss for loss in losses(rejected)), (
         rejected.stdout + rejected.stderr
     )
-    done = accept_losses(rejected, SERVED_SINCE, TAKEN_OVER_SINCE)
+    # A promotion has removed the other old voters.
+    done = accept_losses(rejected, SERVED_SINCE, TAKEN_OVER_SINCE, UNKNOWN_MEMBER, UNCONFIRMED_MEMBER)
     assert done.returncode == 0, done.stderr
     shutil.rmtree(sources[0].data_dir)
     return done
