@@ -250,8 +250,6 @@ def test_watches_leases_and_locks(client):
             pass
     with pytest.raises(errors.Expired):
         client.put("k", "v", fence=fence)
-    with pytest.raises(errors.Invalid, match="fenced"), client.create_blob("blob", fence=fence) as writer:
-        writer.finish()
     with pytest.raises(errors.Expired), client.lock("lock") as fence:
         client.revoke(fence.lease)
 

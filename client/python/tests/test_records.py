@@ -222,6 +222,13 @@ def test_blobs_are_files(strongroom_client):
         pass
 
 
+def test_a_fenced_upload_is_not_handed_to_a_transaction(strongroom_client):
+    """The transaction would publish it without the fence."""
+    with strongroom_client.lock("lock") as fence, pytest.raises(errors.Invalid, match="fenced"):
+        with strongroom_client.create_blob("blob", fence=fence) as writer:
+            writer.finish()
+
+
 def test_a_call_has_the_end_user_for_whom_it_was_made(strongroom_client):
     client = strongroom_client
 
