@@ -150,14 +150,14 @@ def test_a_disconnected_lock_holder_is_notified_and_fenced(single, relay, client
 
 
 def test_no_call_ignores_a_fence(client):
-    client.acquire("lock", ttl=60)
+    client.acquire("own-lock", ttl=60)
     for call in client.range, client.watch, client.blob_create, client.acquire:
         assert call("other", ttl=60, fence=True, expect="INVALID").message == "this call cannot be fenced"
     client.blob_create("blob")
     client.blob_write(value="x", fence=True, expect="INVALID")
-    client.put("fenced", fence=True)
+    client.put("under-own-lock", fence=True)
     client.release(fence=True)
-    client.put("fenced", fence=True, expect="EXPIRED")
+    client.put("under-own-lock", fence=True, expect="EXPIRED")
 
 
 def test_reconnects_leak_no_resources(relay, client, record_property):
