@@ -62,6 +62,8 @@ def shows_alarm(node, of):
 
 def expect_low_space(node):
     """Checks that the node rejects puts and reports that it is low on space, and that all members list its alarm."""
+    # The alarms of the others can make it reject puts before it has measured its own disk.
+    wait_for(lambda: "strongroom_has_space 0" in admin(node, "/metrics")[1], f"{node.name} to notice the shortage")
     wait_for(lambda: rejects_puts(node), f"{node.name} to reject puts")
     assert shows_alarm(node, node)
     for other in node.cluster.nodes:
@@ -71,7 +73,6 @@ def expect_low_space(node):
     code, page = admin(node, "/health")
     assert (code, "ALARM NOSPACE" in page) == (503, True)
     assert admin(node, "/livez")[0] == 200
-    assert "strongroom_has_space 0" in admin(node, "/metrics")[1]
 
 
 def expect_recovered(node):
