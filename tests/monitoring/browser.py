@@ -5,8 +5,10 @@ import os
 import re
 
 from selenium import webdriver
+from selenium.webdriver.chrome.service import Service
 
 from harness.cluster import wait_for
+from harness.process import preload
 
 PICTURES = os.environ.get("STRONGROOM_PICTURES")
 # The lowest contrast of any text, as WCAG 2 defines it.
@@ -20,6 +22,10 @@ return Math.min(...ratios.map(r => Math.max(r, 1 / r)));"""
 
 
 class Browser(webdriver.Chrome):
+    def __init__(self, options):
+        service = Service("/usr/bin/chromedriver", env={**os.environ, **preload("no_netlink")})
+        super().__init__(service=service, options=options)
+
     def value(self, expression):
         return self.execute_script(f"return {expression}")
 

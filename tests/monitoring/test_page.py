@@ -6,7 +6,6 @@ import re
 
 import pytest
 from selenium import webdriver
-from selenium.webdriver.chrome.service import Service
 
 from harness.backup.local import BackupCluster
 from harness.cluster import wait_for
@@ -35,7 +34,7 @@ def page(there):
     options = webdriver.ChromeOptions()
     for flag in ("--headless", "--no-sandbox", "--disable-gpu", "--hide-scrollbars"):
         options.add_argument(flag)
-    with Browser(service=Service("/usr/bin/chromedriver"), options=options) as browser:
+    with Browser(options) as browser:
         browser.get(f"http://127.0.0.1:{there.nodes[0].admin_port}/")
         browser.wait("Zone a")
         yield browser

@@ -5,7 +5,6 @@ import base64
 import re
 
 from selenium import webdriver
-from selenium.webdriver.chrome.service import Service
 
 from harness.audit.report_cluster import deployment as deployment
 from monitoring.browser import Browser
@@ -23,7 +22,7 @@ def test_the_report_fits_a_laptop_screen_and_a4(deployment, tmp_path):
     options = webdriver.ChromeOptions()
     for flag in ("--headless", "--no-sandbox", "--disable-gpu", "--window-size=1280,800"):
         options.add_argument(flag)
-    with Browser(service=Service("/usr/bin/chromedriver"), options=options) as browser:
+    with Browser(options) as browser:
         browser.get(report.as_uri())
         on_screen = browser.value(EXCESS)
         pdf = base64.b64decode(browser.execute_cdp_cmd("Page.printToPDF", {"preferCSSPageSize": True})["data"])

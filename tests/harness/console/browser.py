@@ -15,6 +15,7 @@ from selenium.webdriver.support.select import Select
 
 from harness.cluster import LONG_TIMEOUT_S, wait_for
 from harness.external import npm
+from harness.process import preload
 
 # Finds an element of the open dialog, or else of the page. Its row or its card must have the text `near`.
 FIND = """
@@ -88,9 +89,8 @@ class ConsoleBrowser(webdriver.Chrome):
                 }
             },
         )
-        super().__init__(
-            service=Service("/usr/bin/chromedriver", env={"HOME": str(home), "PATH": "/usr/bin:/bin"}), options=options
-        )
+        environment = {"HOME": str(home), "PATH": "/usr/bin:/bin", **preload("no_netlink")}
+        super().__init__(service=Service("/usr/bin/chromedriver", env=environment), options=options)
         self.set_script_timeout(LONG_TIMEOUT_S)
         self.execute_cdp_cmd("Browser.setDownloadBehavior", {"behavior": "allow", "downloadPath": str(self.downloads)})
 

@@ -6,6 +6,8 @@ add_library(lmdb_version MODULE lmdb_version.c)
 add_library(no_x25519 MODULE no_x25519.c)
 target_link_libraries(no_x25519 PRIVATE PkgConfig::openssl)
 add_library(no_mlkem MODULE no_mlkem.c)
+add_library(no_netlink MODULE no_netlink.c) # into Chromium
+target_compile_definitions(no_netlink PRIVATE _GNU_SOURCE)
 # Makes one replica's state diverge.
 add_executable(lose_entry lose_entry.c)
 target_link_libraries(lose_entry PRIVATE sr_datadir)
