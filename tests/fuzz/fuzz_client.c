@@ -43,16 +43,18 @@ static void on_done(void *arg, const struct strongroom_result *result)
 static enum strongroom_code begin_call(struct strongroom *client, uint8_t choice)
 {
     static const struct strongroom_lock lock = {.token = 1, .key_size = 1};
-    const struct strongroom_options options = {.done = on_done,
-                                               .fence = choice >= 128 ? &lock : NULL};
+    const struct strongroom_options options = {.done = on_done};
+    /* Only some calls accept a fence. */
+    const struct strongroom_options fenced = {.done = on_done,
+                                              .fence = choice >= 128 ? &lock : NULL};
     struct strongroom_bytes key = strongroom_text("k");
     switch (choice % 12) {
     case 0:
-        return strongroom_get(client, key, &options, NULL);
+        return strongroom_get(client, key, &fenced, NULL);
     case 1:
-        return strongroom_put(client, key, key, &options, NULL);
+        return strongroom_put(client, key, key, &fenced, NULL);
     case 2:
-        return strongroom_delete(client, key, &options, NULL);
+        return strongroom_delete(client, key, &fenced, NULL);
     case 3:
         return strongroom_range(client, key, &stream, &options, NULL);
     case 4:
@@ -64,9 +66,9 @@ static enum strongroom_code begin_call(struct strongroom *client, uint8_t choice
     case 7:
         return strongroom_observe(client, key, 0, &options, NULL);
     case 8:
-        return strongroom_journal_append(client, key, key, &options, NULL);
+        return strongroom_journal_append(client, key, key, &fenced, NULL);
     case 9:
-        return strongroom_counter_add(client, key, 1, &options, NULL);
+        return strongroom_counter_add(client, key, 1, &fenced, NULL);
     case 10:
         return strongroom_get_members(client, &options, NULL);
     default:
