@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """Limits the memory of commands with a cgroup, and reports what they have used. Needs root.
 
-The limit includes the page cache. The counters include processes that have ended, and nothing of other programs, so
+The limit includes the page cache. The counters include processes that have exited, and nothing of other programs, so
 they are meaningful on a busy machine too. Version 1 of cgroups does not count the pages that the kernel writes back in
 the background, but only those that a process writes or syncs itself.
 """

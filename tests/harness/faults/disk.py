@@ -108,7 +108,7 @@ class Disk:
         self._run(sys.executable, "-c", SHUT_DOWN, str(self.mountpoint))
 
     def power_on(self):
-        """Mounts what has survived cut_power. The processes that used the disk must have ended.
+        """Mounts what has survived cut_power. The processes that used the disk must have exited.
 
         It mounts a copy of the image. A mount namespace that another test has created can keep the old file system
         alive, and mounting the same image would then return that one, in which every call fails."""
