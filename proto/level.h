@@ -62,6 +62,9 @@
 #define SR_LEVEL_SPACE_FOR_READS 2
 /* Manifests list the members (decision 0500). */
 #define SR_LEVEL_MANIFEST_MEMBERS 2
+/* A dropped target that the policy adds again is still expected to have its backups (decision
+ * 0512). */
+#define SR_LEVEL_RETURNING_TARGETS 2
 
 /* Ends the error for a data directory or backup in a format from before the first release. */
 #define SR_OLD_FORMAT_HINT                                                                         \

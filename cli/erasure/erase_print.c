@@ -238,6 +238,15 @@ static json_t *print_superseded(const Strongroom__V1__ReadableBackup *backup)
                      sr_json_id(backup->cluster_id), "expires_ms", (json_int_t)backup->expires_ms);
 }
 
+static json_t *print_removed(const Strongroom__V1__ReadableBackup *backup)
+{
+    output_result(NULL,
+                  "  target %-12s the backups from before its removal, unless you have deleted "
+                  "them\n",
+                  backup->target);
+    return json_pack("{ss ss si}", "target", backup->target, "type", "removed", "expires_ms", 0);
+}
+
 json_t *erase_print_readable(const Strongroom__V1__ErasureStatusResponse *status)
 {
     json_t *list = json_array();
@@ -246,15 +255,18 @@ json_t *erase_print_readable(const Strongroom__V1__ErasureStatusResponse *status
         return list;
     }
     if (status->n_readable_backups > 0) {
+        uint64_t last_ms = erase_last_expiry_ms(status);
         output_result(NULL,
                       "these backups MAY HOLD READABLE VALUES of erased subjects, from before "
-                      "their pattern; the last expires by %s\n",
-                      sr_rfc3339_text(erase_last_expiry_ms(status), date));
+                      "their pattern; %s%s\n",
+                      last_ms != 0 ? "the last expires by " : "not all of them expire",
+                      last_ms != 0 ? sr_rfc3339_text(last_ms, date) : "");
     }
     for (size_t i = 0; i < status->n_readable_backups; i++) {
         const Strongroom__V1__ReadableBackup *backup = status->readable_backups[i];
-        if (backup->cluster_id != 0) {
-            json_array_append_new(list, print_superseded(backup));
+        if (backup->is_removed || backup->cluster_id != 0) {
+            json_array_append_new(list, backup->is_removed ? print_removed(backup)
+                                                           : print_superseded(backup));
             continue;
         }
         char name[48] = "incremental backups up to";

@@ -38,21 +38,23 @@ static void list_hidden(struct report *report, const Strongroom__V1__ErasureStat
         status->state->hidden_count, status->more_hidden ? " Only the first are listed here." : "");
 }
 
-/* The catalog forgets the backups of a removed target, but its location stays a former key holder
- * until an administrator records its wipe. */
-static void check_former_locations(struct report *report,
-                                   const Strongroom__V1__ErasureStatusResponse *status)
+/* Returns the number of removed targets. Their backups may have been deleted, so they do not show
+ * that the section is not met. */
+static size_t check_removed_targets(struct report *report,
+                                    const Strongroom__V1__ErasureStatusResponse *status)
 {
-    for (size_t i = 0; status->state->legacy != NULL && i < status->n_former_holders; i++) {
-        const Strongroom__KeyCopy *copy = status->former_holders[i];
-        if (copy->kind == STRONGROOM__KEY_COPY__KIND__LOCATION) {
+    size_t count = 0;
+    for (size_t i = 0; i < status->n_readable_backups; i++) {
+        if (status->readable_backups[i]->is_removed) {
             report_not_verifiable(
-                report, "Delete the backups there, and record that with `strongroom erase wiped`.",
+                report, "Delete the backups there, and keep your own record of that.",
                 "Backups at the former target %s may hold readable values of erased subjects. "
-                "The cluster does not track them.",
-                copy->name);
+                "The cluster cannot know whether they still exist.",
+                status->readable_backups[i]->target);
+            count++;
         }
     }
+    return count;
 }
 
 static void list_readable(struct report *report,
@@ -64,8 +66,7 @@ static void list_readable(struct report *report,
             "Backups of the cluster that this one was restored from may hold "
             "readable values of erased subjects. This report cannot inspect them.");
     }
-    check_former_locations(report, status);
-    if (status->n_readable_backups == 0) {
+    if (check_removed_targets(report, status) == status->n_readable_backups) {
         return;
     }
     json_t *rows =
@@ -73,9 +74,10 @@ static void list_readable(struct report *report,
     for (size_t i = 0; i < status->n_readable_backups; i++) {
         const Strongroom__V1__ReadableBackup *backup = status->readable_backups[i];
         report_add_row(rows, "{so ss so sI so}", "target", report_json_text(backup->target), "type",
-                       backup->cluster_id != 0 ? "of a superseded cluster"
-                       : backup->sequence != 0 ? "full"
-                                               : "incremental",
+                       backup->is_removed        ? "of a removed target"
+                       : backup->cluster_id != 0 ? "of a superseded cluster"
+                       : backup->sequence != 0   ? "full"
+                                                 : "incremental",
                        "sequence",
                        backup->sequence != 0 ? json_integer((json_int_t)backup->sequence)
                                              : json_null(),
@@ -83,11 +85,14 @@ static void list_readable(struct report *report,
                        report_json_time(backup->expires_ms));
     }
     char date[SR_RFC3339_CHARS];
+    uint64_t last_ms = erase_last_expiry_ms(status);
     report_not_met(
         report, "Wait until those backups expire, or delete them.",
         "A recovery key may still read values of erased subjects that were written before their "
-        "pattern. The last backup with such values expires by %s.",
-        sr_rfc3339_text(erase_last_expiry_ms(status), date));
+        "pattern. %s%s.",
+        last_ms != 0 ? "The last backup with such values expires by "
+                     : "Not all backups with such values expire",
+        last_ms != 0 ? sr_rfc3339_text(last_ms, date) : "");
 }
 
 static void add_residue(struct report *report, json_t *rows, const char *member,

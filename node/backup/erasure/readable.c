@@ -140,6 +140,21 @@ static void add_superseded(struct sr_readable_backups *readable,
     }
 }
 
+/* Nothing deletes the backups of a removed target, and the record of its wipe covers only the
+ * subject keys. So they stay listed, without an expiry (decision 0513). */
+static void add_removed(struct sr_readable_backups *readable, char *name)
+{
+    for (size_t i = 0; i < readable->count; i++) {
+        if (readable->items[i].is_removed && strcmp(readable->items[i].target, name) == 0) {
+            return; /* the name was used and removed more than once */
+        }
+    }
+    Strongroom__V1__ReadableBackup backup = STRONGROOM__V1__READABLE_BACKUP__INIT;
+    backup.target = name;
+    backup.is_removed = true;
+    add(readable, backup);
+}
+
 bool sr_readable_cluster_is_gone(const Strongroom__BackupCatalog *catalog, uint64_t cluster_id)
 {
     bool had_backups = false;
@@ -183,6 +198,11 @@ struct sr_readable_backups *sr_readable_backups(const struct sr_config_backup *c
         config != NULL ? with_consolidation(config, catalog) : (struct sr_config_backup){0};
     config = &effective;
     readable->count = 0;
+    for (size_t i = 0; erasure != NULL && i < catalog->n_used; i++) {
+        if (sr_used_target_is_removed(catalog, catalog->used[i])) {
+            add_removed(readable, catalog->used[i]->name);
+        }
+    }
     for (size_t i = 0; erasure != NULL && i < catalog->n_superseded; i++) {
         add_superseded(readable, config, catalog, catalog->superseded[i]);
     }

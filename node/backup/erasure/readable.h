@@ -11,8 +11,10 @@
 #include "proto/erasure.pb-c.h"
 #include "proto/limits.h"
 #include "storage/state/backup/remainder.h"
+#include "storage/state/backup/used_targets.h"
 
-#define SR_READABLE_BACKUPS_MAX (SR_BACKUP_ENTRIES_MAX + SR_BACKUP_TARGETS_MAX + SR_SUPERSEDED_MAX)
+#define SR_READABLE_BACKUPS_MAX                                                                    \
+    (SR_BACKUP_ENTRIES_MAX + SR_BACKUP_TARGETS_MAX + SR_SUPERSEDED_MAX + SR_USED_TARGETS_MAX)
 
 struct sr_readable_backups {
     size_t count;
@@ -20,9 +22,9 @@ struct sr_readable_backups {
     Strongroom__V1__ReadableBackup items[SR_READABLE_BACKUPS_MAX];
 };
 
-/* The backups in @catalog from before @erasure, and all those of superseded clusters, with their
- * expiry by @config. Both of these may be NULL. The result borrows from @catalog; release it with
- * sr_free. */
+/* The backups in @catalog from before @erasure, and all those of superseded clusters and of removed
+ * targets, with their expiry by @config. Both of these may be NULL. The result borrows from
+ * @catalog; release it with sr_free. */
 struct sr_readable_backups *sr_readable_backups(const struct sr_config_backup *config,
                                                 const Strongroom__BackupCatalog *catalog,
                                                 const Strongroom__LegacyErasure *erasure,

@@ -368,7 +368,8 @@ int sr_backup_follow_policy(struct sr_store *store, const struct sr_policy *from
     struct sr_target_change change = {.from = from->backup,
                                       .to = to->backup,
                                       .version = version,
-                                      .index = store->apply.applied_index + 1};
+                                      .index = store->apply.applied_index + 1,
+                                      .feature_level = sr_apply_feature_level(store)};
     SR_SHARED const Strongroom__BackupCatalog *before =
         sr_system_record_current(store, SR_SYSTEM_CATALOG);
     /* Without a catalog, `before` is empty, and has no target to change. So nothing is

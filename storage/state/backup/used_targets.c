@@ -8,13 +8,15 @@
  *
  * A target that the policy has dropped would look current to a later restore. So its entry stays,
  * with the log index of that policy, and the target gets a last backup, whose policy names its
- * successors.
+ * successors. The entry also outlasts `backup remove-target`, as the only record that the target's
+ * backups may still exist.
  */
 #include "storage/state/backup/used_targets.h"
 
 #include <string.h>
 
 #include "base/siphash.h"
+#include "proto/level.h"
 #include "proto/message.h"
 
 /* ---- Queries ---- */
@@ -59,6 +61,55 @@ const Strongroom__UsedTarget *sr_used_target(const Strongroom__BackupCatalog *ca
 bool sr_used_target_lacks_last_backup(const Strongroom__UsedTarget *used)
 {
     return used->dropped_index != 0 && !used->has_last_backup;
+}
+
+static bool has_target(const struct sr_config_backup *backup, uint64_t id)
+{
+    for (unsigned i = 0; backup != NULL && i < backup->targets_count; i++) {
+        if (sr_used_target_id(&backup->targets[i]) == id) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* Whether @catalog lists backups under @name, of this cluster or of a superseded one. A chain alone
+ * is no sign of that, because a failed attempt creates one too. */
+static bool lists_backups(const Strongroom__BackupCatalog *catalog, const char *name)
+{
+    bool is_found = false;
+    for (size_t i = 0; i < catalog->n_chain; i++) {
+        is_found |=
+            catalog->chain[i]->completed > 0 && strcmp(catalog->chain[i]->target, name) == 0;
+    }
+    for (size_t i = 0; i < catalog->n_superseded; i++) {
+        is_found |= strcmp(catalog->superseded[i]->target, name) == 0;
+    }
+    return is_found;
+}
+
+/* Whether the name of the dropped target @used has passed to another address. */
+static bool has_lost_name(const Strongroom__BackupCatalog *catalog,
+                          const Strongroom__UsedTarget *used)
+{
+    bool is_later = false;
+    for (size_t i = 0; i < catalog->n_used; i++) {
+        const Strongroom__UsedTarget *other = catalog->used[i];
+        if (other == used) {
+            is_later = true;
+        } else if (strcmp(other->name, used->name) == 0 &&
+                   (is_later || other->dropped_index == 0)) {
+            return true;
+        }
+    }
+    return false;
+}
+
+bool sr_used_target_is_removed(const Strongroom__BackupCatalog *catalog,
+                               const Strongroom__UsedTarget *used)
+{
+    return used->dropped_index != 0 &&
+           (used->id == 0 || has_lost_name(catalog, used) || !lists_backups(catalog, used->name));
 }
 
 /* ---- Editing ---- */
@@ -136,14 +187,22 @@ bool sr_used_targets_record(Strongroom__BackupCatalog *catalog, struct sr_used_t
     return used->dropped_index == 0;
 }
 
-static bool has_target(const struct sr_config_backup *backup, uint64_t id)
+/* Handles the dropped target at @position, which a policy adds again. */
+static void add_again(Strongroom__BackupCatalog *catalog, size_t position, unsigned feature_level)
 {
-    for (unsigned i = 0; backup != NULL && i < backup->targets_count; i++) {
-        if (sr_used_target_id(&backup->targets[i]) == id) {
-            return true;
-        }
+    Strongroom__UsedTarget *used = catalog->used[position];
+    if (feature_level < SR_LEVEL_RETURNING_TARGETS) {
+        remove_at(catalog, position);
+    } else if (!lists_backups(catalog, used->name)) {
+        /* No target has this ID, so the address counts as new. Like renaming, that lets an operator
+         * declare a replaced disk. The entry stays, because the earlier backups may exist. */
+        used->id = 0;
+    } else {
+        /* The catalog still expects its backups there. If the target were new, reverting a policy
+         * while the disk is unmounted would let the cluster write to the mount point. */
+        used->dropped_version = used->dropped_index = 0;
+        used->has_last_backup = false;
     }
-    return false;
 }
 
 void sr_used_targets_follow(const Strongroom__BackupCatalog *catalog,
@@ -163,15 +222,16 @@ void sr_used_targets_follow(const Strongroom__BackupCatalog *catalog,
             continue;
         }
         is_changed = true;
-        if (is_used && has_target(change->from, used->id)) {
+        if (!is_used) {
+            add_again(&next, i, change->feature_level);
+        } else if (has_target(change->from, used->id)) {
             /* The index decides which backup is the last one. The version lets the API report which
              * of the targets that the current policy has dropped still lack that backup. */
             used->dropped_version = change->version;
             used->dropped_index = change->index;
         } else {
-            /* A dropped target that is added again counts as new. Like renaming, that lets an
-             * operator declare a replaced disk. A target in neither policy is only an old
-             * cluster's. No job writes to it, so it could never get a last backup. */
+            /* A target in neither policy is only an old cluster's. No job writes to it, so it could
+             * never get a last backup. */
             remove_at(&next, i);
         }
     }

@@ -9,11 +9,13 @@
  * lists each target by its name and its address:
  *
  *   new ──a witnessed backup, or a takeover──► used ──the policy drops it──► dropped
- *    ▲                                                                         │ a last backup
- *    └───────────────────────── the policy adds it again ──────────────────────┘
+ *    ▲                                           ▲                             │ a last backup
+ *    │                                           └── the policy adds it again ─┤
+ *    └───────────── `backup remove-target`, and the policy adds it again ──────┘
  *
  * A used or dropped target that has nothing of this store is failing. Another name or another
- * address makes another target. The functions are pure.
+ * address makes another target. The rest of the catalog lists backups by name alone, so that they
+ * follow their storage to a new address (decision 0512). The functions are pure.
  *
  * If an unmounted disk counted as a new target, the subject keys on it would count as destroyed.
  * The last backup of a dropped target has the policy that names its successors, which leads a
@@ -41,6 +43,10 @@ const Strongroom__UsedTarget *sr_used_target(const Strongroom__BackupCatalog *ca
  * node keeps its previous policy for a limited time while this is true, so that it can still make
  * that backup. The time is limited because a lost target must be removable. */
 bool sr_used_target_lacks_last_backup(const Strongroom__UsedTarget *used);
+/* Whether @used is a dropped target whose backups @catalog no longer lists, or expects at another
+ * address. They may still exist (decision 0513). */
+bool sr_used_target_is_removed(const Strongroom__BackupCatalog *catalog,
+                               const Strongroom__UsedTarget *used);
 
 /* ---- Apply ---- */
 
@@ -67,10 +73,12 @@ struct sr_target_change {
     /* The index of its log entry. A backup of an earlier state lacks the new policy, and so is no
      * last backup. */
     uint64_t index;
+    unsigned feature_level;
 };
 
-/* Marks the targets that @change drops, and forgets the dropped ones that it adds again, which is
- * another way to declare a replaced disk. It also forgets a used target that is in neither policy.
+/* Marks the targets that @change drops. A dropped one that it adds again is used again, unless it
+ * was removed, which is another way to declare a replaced disk. Below feature level 2, it is always
+ * new. This also forgets a used target that is in neither policy.
  * That is only an old cluster's, so no job would make its last backup. Appends the packed next
  * catalog to @ret_packed only if it differs. */
 void sr_used_targets_follow(const Strongroom__BackupCatalog *catalog,

@@ -36,10 +36,12 @@ def unmounted(target):
     disk.rename(target)
 
 
+def backup_status(cluster):
+    return cluster.strongroom("backup", "status", check=False).stdout
+
+
 def wait_failing(cluster):
-    wait_for(
-        lambda: "mount it" in cluster.strongroom("backup", "status", check=False).stdout, "the failure of the target"
-    )
+    wait_for(lambda: "mount it" in backup_status(cluster), "the failure of the target")
 
 
 def test_an_unmounted_target_gets_nothing_and_confirms_nothing(site):
@@ -76,6 +78,27 @@ def test_a_replaced_target_is_used_under_a_new_name(site):
     wait_announced(site.target, site.first.stored_cluster_id())
     site.first.kill()
     assert users(site.restored()) == ["stayer"]
+
+
+def test_a_dropped_target_that_returns_is_new_only_after_its_removal(site):
+    cluster, far = site.cluster, {"name": "far", "url": site.url}
+    site.run()
+    (site.path / "other").mkdir()
+    other = {"name": "other", "url": f"file://{site.path}/other"}
+    cluster.apply_policy({"backup.targets": [other]})
+    assert site.first.stop() == 0  # so that no upload is in flight
+    shutil.rmtree(site.target)
+    site.target.mkdir()
+    cluster.start()
+    cluster.apply_policy({"backup.targets": [other, far]})
+    run(cluster, "backup create --no-wait")
+    wait_for(lambda: list(site.target.iterdir()) or "mount it" in backup_status(cluster), "an attempt at the target")
+    assert list(site.target.iterdir()) == []
+
+    cluster.apply_policy({"backup.targets": [other]})
+    run(cluster, "backup remove-target far")
+    cluster.apply_policy({"backup.targets": [other, far]})
+    wait_for(lambda: list(site.target.glob("*/full/*.srm")), "a full backup on the new disk")
 
 
 def test_a_target_that_has_lost_only_its_announcements_gets_them_again(site):

@@ -1,10 +1,12 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Tests restores after a cluster has moved to another backup target."""
+"""Tests a cluster that moves to another backup target, or whose target moves to another address."""
 
 import shutil
 from contextlib import closing
 
+from harness.backup.access import back_up_changes, run
 from harness.backup.restore import BackedUpCluster
+from harness.backup.site import Site
 from harness.backup.takeover import LATER_BACKUPS, accept_losses
 from harness.cluster import wait_for
 from harness.command import findings
@@ -63,3 +65,39 @@ def test_a_former_target_is_restored_only_on_request(tmp_path):
     assert restored_revision(accept_losses(restore("--target", "far"), LATER_BACKUPS)) == before
     shutil.rmtree(deployment.target / "subjects")
     assert restored_revision(accept_losses(restore("--from", old, "--from", new), LATER_BACKUPS)) == before
+
+
+def change_url(site, directory):
+    site.cluster.apply_policy({"backup.targets": [{"name": "far", "url": f"file://{directory}"}]})
+
+
+def backup_status(site):
+    return site.cluster.strongroom("backup", "status", check=False).stdout
+
+
+def test_the_backups_follow_their_storage_to_a_new_url(tmp_path):
+    with closing(Site(tmp_path)) as site:
+        site.run()
+        assert site.first.stop() == 0
+        moved = site.target.rename(tmp_path / "mounted")
+        site.cluster.start()
+        change_url(site, moved)
+        run(site.cluster, "backup create")
+        status = backup_status(site)
+        assert "stored: 2 full backups" in status and "missing" not in status
+
+
+def test_a_url_that_is_changed_back_writes_nothing_to_the_mount_point(tmp_path):
+    with closing(Site(tmp_path)) as site:
+        site.run()
+        (tmp_path / "new").mkdir()
+        change_url(site, tmp_path / "new")
+        back_up_changes(site.cluster)
+        assert site.first.stop() == 0  # so that no upload is in flight
+        shutil.rmtree(site.target)
+        site.target.mkdir()
+        site.cluster.start()
+        change_url(site, site.target)
+        run(site.cluster, "backup create --no-wait")
+        wait_for(lambda: list(site.target.iterdir()) or "mount it" in backup_status(site), "an attempt at the target")
+        assert list(site.target.iterdir()) == []

@@ -107,12 +107,9 @@ def test_an_erasure_waits_for_a_former_location(deployment, change):
         deployment.target.mkdir()
         node.backup["targets"][0]["name"] = "replaced"
     else:
-        node.backup["targets"][0]["url"] = f"file://{shutil.copytree(old, other)}"
+        node.backup["targets"] = [{"name": "copy", "url": f"file://{shutil.copytree(old, other)}"}]
     start_with_subjects(cluster)
-    if change != "copied to another URL":
-        wait_for(
-            lambda: cluster.strongroom("backup", "remove-target", "far", check=False).returncode == 0, "the removal"
-        )
+    wait_for(lambda: cluster.strongroom("backup", "remove-target", "far", check=False).returncode == 0, "the removal")
     check_waits_for_a_wipe(cluster, node, "location", deployment.url)
     assert Investigator(deployment.key).read_target(old).decrypts(SUBJECT.encode())
 

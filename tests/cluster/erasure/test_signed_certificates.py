@@ -140,6 +140,9 @@ def test_removing_a_target_keeps_the_caveat_about_its_backups(site):
     (site.path / "other").mkdir()
     cluster.apply_policy({"backup.targets": [{"name": "other", "url": f"file://{site.path / 'other'}"}]})
     wait_for(lambda: cluster.strongroom("backup", "remove-target", "far", check=False).returncode == 0, "the removal")
-    assert not cli_json(cluster, "erase", "status")[0]["readable_backups"] and list(site.target.rglob("*.sra"))
+    assert ("location", site.url) in record_wipes(cluster)  # that covers only the subject keys
+    [status] = cli_json(cluster, "erase", "status")
+    assert status["readable_backups"] == [{"target": "far", "type": "removed", "expires_ms": 0}]
+    assert re.search(r"target far +the backups from before its removal", cluster.strongroom("erase", "status").stdout)
     assert caveat in str(certificate_of(cluster, 1)["limitations"])
-    assert Report(cluster).results("erasure", "Backups at the former target") == ["not verifiable"]
+    assert Report(cluster).results("erasure", "Backups at the former target far ") == ["not verifiable"]

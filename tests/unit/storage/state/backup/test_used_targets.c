@@ -4,6 +4,7 @@
  */
 #include "tests/unit/storage/backup_commands.h"
 
+#include "proto/level.h"
 #include "proto/message.h"
 #include "storage/state/backup/used_targets.h"
 
@@ -14,6 +15,7 @@ static struct sr_config_target old = {.name = (char[]){"far"},
 static struct sr_config_target moved = {.name = (char[]){"far"},
                                         .settings.url = (char[]){"file:///new"}};
 static Strongroom__BackupCatalog *catalog;
+static unsigned feature_level;
 
 static void install(struct sr_bytes packed)
 {
@@ -26,6 +28,7 @@ static int set_up(void **state)
 {
     (void)state;
     install(sr_bytes_of(""));
+    feature_level = SR_LEVEL_RETURNING_TARGETS;
     return 0;
 }
 
@@ -57,7 +60,8 @@ static void change_policy(struct sr_config_target *from, struct sr_config_target
         .from = &(struct sr_config_backup){.targets = from, .targets_count = (unsigned)count},
         .to = &(struct sr_config_backup){.targets = to, .targets_count = (unsigned)count},
         .version = 2,
-        .index = DROPPED_INDEX};
+        .index = DROPPED_INDEX,
+        .feature_level = feature_level};
     sr_used_targets_follow(catalog, &change, &packed);
     install(sr_buf_bytes(&packed));
 }
@@ -76,13 +80,28 @@ static void only_a_backup_with_the_policy_is_the_last(void **state)
     assert_false(sr_used_target_lacks_last_backup(sr_used_target(catalog, &old)));
 }
 
-static void a_target_that_is_added_again_is_new(void **state)
+static void a_target_that_is_added_again_is_new_at_level_1(void **state)
+{
+    (void)state;
+    feature_level = 1;
+    assert_true(back_up(&old, 10));
+    change_policy(&old, &moved, 1);
+    change_policy(&moved, &old, 1);
+    assert_int_equal(catalog->n_used, 0);
+}
+
+/* The catalog of these tests lists no backups, as after `backup remove-target`. */
+static void a_removed_target_is_remembered_when_it_is_added_again(void **state)
 {
     (void)state;
     assert_true(back_up(&old, 10));
     change_policy(&old, &moved, 1);
     change_policy(&moved, &old, 1);
     assert_null(sr_used_target(catalog, &old));
+    assert_true(back_up(&old, DROPPED_INDEX));
+    assert_int_equal(catalog->n_used, 2);
+    assert_true(sr_used_target_is_removed(catalog, catalog->used[0]));
+    assert_false(sr_used_target_is_removed(catalog, catalog->used[1]));
 }
 
 static void a_full_list_keeps_the_targets_of_the_policy(void **state)
@@ -107,7 +126,8 @@ int main(void)
 #define TEST(name) cmocka_unit_test_setup_teardown(name, set_up, tear_down)
     const struct CMUnitTest tests[] = {
         TEST(only_a_backup_with_the_policy_is_the_last),
-        TEST(a_target_that_is_added_again_is_new),
+        TEST(a_target_that_is_added_again_is_new_at_level_1),
+        TEST(a_removed_target_is_remembered_when_it_is_added_again),
         TEST(a_full_list_keeps_the_targets_of_the_policy),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
