@@ -7,10 +7,12 @@ target_link_libraries(fuzz_frame PRIVATE sr_peer)
 target_link_options(fuzz_frame PRIVATE -fsanitize=fuzzer)
 
 # The fake's sr_stream_* override those of sr_net.
-add_executable(fuzz_http2 fuzz_http2.c ../unit/node/rpc/fake_stream.c)
-target_include_directories(fuzz_http2 PRIVATE ../unit/node/rpc)
-target_link_libraries(fuzz_http2 PRIVATE sr_rpc)
-target_link_options(fuzz_http2 PRIVATE -fsanitize=fuzzer)
+foreach(name http2 console)
+    add_executable(fuzz_${name} fuzz_${name}.c server_connection.c ../unit/node/rpc/fake_stream.c)
+    target_include_directories(fuzz_${name} PRIVATE ../unit/node/rpc)
+    target_link_libraries(fuzz_${name} PRIVATE sr_rpc)
+    target_link_options(fuzz_${name} PRIVATE -fsanitize=fuzzer)
+endforeach()
 
 add_executable(fuzz_message fuzz_message.c)
 target_link_libraries(fuzz_message PRIVATE sr_proto)
