@@ -16,9 +16,10 @@
 
 #include "proto/api_error.h"
 
+/* One node without a leader may merely be cut off, while the call was slow at the others. */
 #define NO_LEADER_HINT                                                                             \
-    "try again after the election; if `strongroom status` shows that voters are down, start a "    \
-    "majority, or see docs/operations/lost-quorum.md"
+    "if `strongroom status` shows a leader, try again, or increase --timeout; if it shows that "   \
+    "voters are down, start a majority, or see docs/operations/lost-quorum.md"
 #define TOKEN_HINT                                                                                 \
     "the token must match an entry of auth.issuers in the policy: check the options of "           \
     "`strongroom login`, or the --token-file"

@@ -194,3 +194,5 @@ def test_a_lost_quorum(cluster):
         node.kill()
     wait_for(lambda: survivor.status().leader == 0, "the loss of the leader")
     assert_hint(cluster, "start a majority", "--timeout 2", client="app")
+    # The client cannot distinguish this from a slow call while one follower is cut off.
+    assert "increase --timeout" in hint_of(cluster, "get a --timeout 2", client="app")
