@@ -114,6 +114,12 @@ static void print_conflicts(const Strongroom__V1__IndexStatus *index)
         (void)text_escape(key_of(index->conflicts[i]->duplicate_key), false, &text);
         output_warning("%s: %.*s", index->name, (int)text.size, (const char *)text.data);
     }
+    /* A build includes hidden records, because their erasure may still be canceled. */
+    if (index->n_conflicts > 0) {
+        output_warning("%s: if one of these records is not found, its subject may be hidden; "
+                       "confirm or cancel that erasure first (`strongroom pending list`)",
+                       index->name);
+    }
 }
 
 /* Returns the reason why the build of @index failed, in @err. */

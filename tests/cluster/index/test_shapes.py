@@ -149,6 +149,7 @@ def test_a_build_lists_many_conflicts_only_to_readers_and_until_an_erasure(node)
     output = run(node, "index create x --keys person/*/ --field $.n --unique", 1)
     assert "121 conflicts, 100 listed" in output and "person/000/b has malformed" in output
     assert "person/197/a has the same value as person/196/a" in output
+    assert "its subject may be hidden" in output
     erase(node.cluster, "person/002/")
     listed = json.loads(run(node, "index list --json"))
     assert (listed["conflict_count"], len(listed["conflicts"])) == (121, 99) and "person/003/" not in str(listed)
