@@ -198,8 +198,9 @@ static void state_missing(struct certificate *out)
         add_limitation(out, "The audit log does not show who has requested the erasure, or why.");
     }
     if (response->destruction == NULL) {
-        add_limitation(out, "The audit log does not show the decision to delete the records. Their "
-                            "number, and whether their retention had ended, are not stated here.");
+        add_limitation(out,
+                       "The audit log does not show the decision to delete the records. Their "
+                       "number, and whether their retention had expired, are not stated here.");
     }
     if (last->has_gap) {
         add_limitation(out,
@@ -236,9 +237,9 @@ static void state_circumstances(struct certificate *out)
 {
     const struct sr_evidence_erasure *last = &out->evidence->last;
     if (last->was_retained) {
-        add_limitation(out, "The records were erased before their retention had ended.");
+        add_limitation(out, "The records were erased before their retention had expired.");
     } else if (last->was_retention_unknown) {
-        add_limitation(out, "It is unknown whether the retention of the records had ended.");
+        add_limitation(out, "It is unknown whether the retention of the records had expired.");
     }
     if (last->destruction.time_ms != 0 && last->records == 0) {
         add_limitation(out, "The subject had no current records when it was erased.");

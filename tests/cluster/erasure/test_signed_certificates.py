@@ -101,7 +101,7 @@ def test_any_edit_is_rejected(one_node, verify):
     run(one_node, "pending confirm person/1/ --reason checked --yes", client="root")
     issued, fingerprint = certificate_of(one_node, 1), fingerprint_of(one_node)
     shown = verify(issued, fingerprint).stdout
-    assert "before their retention had ended" in shown and "court order" in shown
+    assert "before their retention had expired" in shown and "court order" in shown
 
     document = base64.b64decode(issued["certificate"]).replace(b"court order", b"other order")
     edits = [
