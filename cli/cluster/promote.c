@@ -137,6 +137,21 @@ static int call_members(struct promote *promote, const struct sr_failover_step *
     return EXIT_DONE;
 }
 
+/* Whether @step only repeats the Detach of an earlier run, because at least half of the standbys
+ * have stored a proposal with the same source. That call can wait for the consent, which Decide
+ * still needs. If this source cannot detach, as with a full disk, the plan soon replaces it by one
+ * with other losses. The run would otherwise need two digests, and --accept takes one. */
+static bool repeats_detach(const struct sr_failover_step *step)
+{
+    const sr_failover_request *request = &step->request;
+    size_t count = 0;
+    for (size_t i = 0; step->method == SR_FAILOVER_DETACH && i < request->n_statuses; i++) {
+        const Strongroom__Promotion *proposal = request->statuses[i]->proposal;
+        count += proposal != NULL && proposal->voters[0] == request->decision->voters[0];
+    }
+    return count > 0 && 2 * count >= request->n_statuses;
+}
+
 /* Returns the source whose losses need consent before @step, or NULL if the step needs none. A
  * cancellation, which has no decision, loses nothing. A source that does not respond cannot be
  * queried, and its cluster cannot serve without it. A rehearsal is an exercise that stops no other
@@ -149,7 +164,7 @@ static struct survey_peer *source_to_query(struct promote *promote,
                                            const struct sr_failover_step *step)
 {
     if (step->action != SR_FAILOVER_CALL || step->request.decision == NULL ||
-        promote->run.is_rehearsal) {
+        promote->run.is_rehearsal || repeats_detach(step)) {
         return NULL;
     }
     struct survey_peer *source = survey_peer(&promote->survey, step->request.decision->voters[0]);

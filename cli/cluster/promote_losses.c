@@ -18,6 +18,8 @@
 
 #include <inttypes.h>
 
+#include "proto/lineage.h"
+
 /* libstrongroom would drop the connection to a node without a leader after five seconds. So the
  * call is kept short, and the caller repeats it while the node continues to read. */
 #define READ_TIMEOUT_MS 2500
@@ -135,6 +137,22 @@ static struct sr_loss describe_forced(const struct sr_failover_survey *survey, c
     return *SR_LOSS(STANDBY_FALLING_BEHIND, detail, (const char *)names.data);
 }
 
+/* A promotion names the end of its source's log. If that standby has failed since, and another
+ * replaces it, this is the only trace of the writes that it had. @promotion may be NULL. */
+static void compare_with_promotion(struct promote_comparison *comparison,
+                                   const Strongroom__Promotion *promotion)
+{
+    if (promotion == NULL ||
+        has_entries(comparison->source, promotion->last_index, promotion->last_term)) {
+        return;
+    }
+    comparison->member_revision =
+        larger(comparison->member_revision, promotion->committed_revision);
+    if (promotion->last_index > comparison->member_index) {
+        comparison->member_index = promotion->last_index;
+    }
+}
+
 struct promote_comparison promote_compare(const struct sr_failover_survey *survey,
                                           const struct sr_failover_run *run,
                                           const sr_failover_status *source,
@@ -167,7 +185,11 @@ struct promote_comparison promote_compare(const struct sr_failover_survey *surve
             status->last_index > result.member_index) {
             result.member_index = status->last_index;
         }
+        compare_with_promotion(&result, status->proposal);
+        compare_with_promotion(&result, status->accepted);
     }
+    /* With --new-source, the standbys have entered the decided cluster without its source's log. */
+    compare_with_promotion(&result, sr_lineage_last(source->lineage));
     result.lost_revisions =
         larger(larger(result.member_revision, result.backup_revision) - result.kept_revision, 0);
     /* A rehearsal stops no cluster, so it loses none of that cluster's further writes. */

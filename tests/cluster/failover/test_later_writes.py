@@ -8,6 +8,7 @@ from harness.backup.site import Site
 from harness.backup.takeover import LATER_WRITES, digest_of, losses
 from harness.cluster import wait_for
 from harness.erasure.cluster import put, records
+from harness.faults import disk
 
 
 @pytest.fixture
@@ -15,8 +16,9 @@ def start(tmp_path):
     """Starts a cluster without backups, so that only its members show later writes."""
     made = []
 
-    def start_site(voters, standbys):
+    def start_site(voters, standbys, prepare=lambda _: None):
         made.append(Site(tmp_path, size=voters, standbys=standbys))
+        prepare(made[0].cluster)
         for node in made[0].nodes:
             node.backup = None
             node.write_config()
@@ -82,3 +84,63 @@ def test_a_forced_promotion_needs_consent_although_its_source_has_caught_up(star
     digest = digest_of(promote(cluster, s1, *options), LATER_WRITES)
     put(n1, b"a", b"does not invalidate the digest")
     assert promote(cluster, s1, *options, "--accept", digest).returncode == 0
+
+
+def lose_voter_with_s1_ahead(cluster):
+    n1, s1, s2, s3 = cluster.nodes
+    failover.replicate(cluster)
+    assert s2.stop() == s3.stop() == 0
+    put(n1, b"a", b"on s1")
+    failover.replicate(cluster, [s1])
+    n1.kill()
+    s2.start()
+    s3.start()
+    failover.wait_leaderless([s1, s2, s3])
+
+
+@pytest.mark.parametrize("is_decided", [False, True])
+def test_the_writes_of_a_source_that_fails_during_the_promotion_are_a_loss(start, is_decided):
+    cluster = start(1, 3)
+    _, s1, s2, s3 = cluster.nodes
+    lose_voter_with_s1_ahead(cluster)
+    decision = failover.new_decision([s1, s2, s3])
+    for method in ("Detach", "Decide") if is_decided else ("Detach",):
+        for node in s1, s2, s3:
+            failover.call(node, method, decision)
+    s1.kill()
+    options = ("--new-source",) if is_decided else ()
+    rejected = promote(cluster, s2, *options)
+    digest = digest_of(rejected, LATER_WRITES)
+    assert losses(rejected)[0].endswith(f"entry {decision.last_index}")
+    done = promote(cluster, s2, *options, "--accept", digest)
+    assert done.returncode == 0, done.stdout + done.stderr
+    assert records(s2) == {}
+
+
+@pytest.mark.skipif(disk.missing() is not None, reason=str(disk.missing()))
+def test_one_digest_is_enough_if_the_first_source_cannot_detach(start, tmp_path):
+    """With --force, both the first source and the one that replaces it have a loss, and the two differ."""
+    small = disk.Disk(tmp_path / "disk")
+
+    def prepare(cluster):
+        cluster.storage = {"log_segment_bytes": disk.MIB, "disk_reserve_bytes": 8 * disk.MIB}
+        cluster.nodes[1].data_dir = small.mountpoint / "data"
+
+    try:
+        cluster = start(1, 3, prepare)
+        try:
+            s2 = cluster.nodes[2]
+            options = "--force", *failover.second_certificate(cluster)
+            lose_voter_with_s1_ahead(cluster)
+            small.fill()
+            small.exhaust()
+            first = digest_of(promote(cluster, s2, *options), LATER_WRITES)
+            second = digest_of(promote(cluster, s2, *options, "--accept", first), LATER_WRITES)
+            assert second != first
+            done = promote(cluster, s2, *options, "--wait-timeout", "15", "--accept", second)
+            assert "--accept" not in done.stderr, done.stderr
+            wait_for(lambda: cluster.can_read(s2), "s2 to serve")
+        finally:
+            cluster.nodes[1].kill()
+    finally:
+        small.close()
