@@ -67,12 +67,11 @@ bool sr_admin_is_joining(const struct sr_admin_options *node)
  * serves reads then, and must stay ready. */
 static bool is_behind(const struct sr_admin_options *node)
 {
-    const uint64_t lag_ms_max = 5000; /* a client's usual timeout */
     struct sr_admin_members view;
     sr_admin_members_get(node, &view);
     const struct sr_member_progress *own = sr_admin_progress(&view, node->member_id);
     bool is_far = own != NULL && view.progress_age_ms <= SR_PROGRESS_AGE_MS_MAX &&
-                  !own->caught_up && (own->snapshot_total > 0 || own->lag_ms > lag_ms_max);
+                  sr_member_is_far_behind(own);
     sr_admin_members_free(&view);
     return is_far;
 }

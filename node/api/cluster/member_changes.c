@@ -80,6 +80,16 @@ bool api_change_validate(struct sr_api *api, struct sr_call *call,
     enum sr_rule rule =
         sr_rules_validate(members, membership->n_members, action, target, target_zone,
                           (int)api->env->policy->cluster.zone_failure_tolerance, reason);
+    /* A full voter counts as healthy, because it still votes. If puts are rejected already, a drain
+     * costs nothing more, and may be needed to enlarge a disk. */
+    if (rule == SR_RULE_NONE && action == SR_ACTION_DRAIN &&
+        api_quorum_needs_full_voter(api->env, target) &&
+        !api_quorum_needs_full_voter(api->env, 0)) {
+        rule = SR_RULE_QUORUM;
+        (void)snprintf(reason, sizeof(reason),
+                       "the cluster would reject puts without this member, because another voter "
+                       "is out of space: make space there first");
+    }
     if (rule == SR_RULE_NONE) {
         return true;
     }

@@ -44,10 +44,10 @@ bool api_has_space(const struct sr_api_env *env)
     return sr_store_has_space(env->store) && !info.log_full;
 }
 
-/* Whether commits depend on a voter with a NOSPACE alarm, because others are down. Puts would then
- * use up its reserve, after which not even a delete or an audited read could be committed. Apply
- * cannot decide this, because who is up is not a part of the replicated state. */
-static bool quorum_needs_full_voter(const struct sr_api_env *env)
+/* Puts would use up the reserve of such a voter, after which not even a delete or an audited read
+ * could be committed. Apply cannot decide this, because who is up is not a part of the replicated
+ * state. */
+bool api_quorum_needs_full_voter(const struct sr_api_env *env, uint64_t stopping)
 {
     struct sr_member_progress progress[SR_MEMBERS_MAX];
     uint64_t age_ms = UINT64_MAX;
@@ -56,15 +56,21 @@ static bool quorum_needs_full_voter(const struct sr_api_env *env)
     size_t voters = 0;
     size_t up = 0;
     size_t full = 0;
+    size_t usable = 0;
     for (size_t i = 0; i < count && age_ms <= SR_PROGRESS_AGE_MS_MAX; i++) {
-        bool is_voter = progress[i].role == SR_ROLE_VOTER;
-        voters += is_voter;
-        up += is_voter && progress[i].up;
-        full += is_voter && progress[i].up &&
-                sr_cluster_has_alarm(membership, progress[i].id, ETCDSERVERPB__ALARM_TYPE__NOSPACE);
+        const struct sr_member_progress *one = &progress[i];
+        voters += one->role == SR_ROLE_VOTER;
+        if (one->role != SR_ROLE_VOTER || !one->up || one->id == stopping) {
+            continue;
+        }
+        bool is_full = sr_cluster_has_alarm(membership, one->id, ETCDSERVERPB__ALARM_TYPE__NOSPACE);
+        up++;
+        full += is_full;
+        /* A voter that has a stalled disk, or fetches a snapshot, responds but stores no entry. */
+        usable += !is_full && !sr_member_is_far_behind(one);
     }
     /* Without any quorum, the cause is not a lack of space, and the client should retry. */
-    return up > voters / 2 && up - full <= voters / 2;
+    return up > voters / 2 && full > 0 && usable <= voters / 2;
 }
 
 bool api_accepts_puts(const struct sr_api *api)
@@ -73,7 +79,7 @@ bool api_accepts_puts(const struct sr_api *api)
      * voters have space. */
     unsigned alarms = sr_store_alarms(api->env->store);
     return api_has_space(api->env) && (alarms & SR_ALARM_NO_PUTS) == 0 &&
-           ((alarms & SR_ALARM_NO_SPACE) == 0 || !quorum_needs_full_voter(api->env));
+           ((alarms & SR_ALARM_NO_SPACE) == 0 || !api_quorum_needs_full_voter(api->env, 0));
 }
 
 bool api_accepts_audited_reads(const struct sr_api *api)

@@ -533,6 +533,9 @@ bool api_has_space(const struct sr_api_env *env);
 bool api_accepts_puts(const struct sr_api *api);
 /* Likewise for the calls that add only an audit entry, which go on for longer (decision 0486). */
 bool api_accepts_audited_reads(const struct sr_api *api);
+/* Whether commits depend on a voter with a NOSPACE alarm, because others are down or far behind
+ * (decision 0015). The member @stopping counts as down; 0: none. */
+bool api_quorum_needs_full_voter(const struct sr_api_env *env, uint64_t stopping);
 
 /* Returns client.max_txn_ops. Until the state has a policy, this is the lowest possible setting,
  * which every policy permits. Apply checks writes again, because the policy can change after the

@@ -54,6 +54,14 @@ struct sr_member_progress {
     uint64_t snapshot_total; /* 0: no snapshot transfer in progress */
 };
 
+/* Whether @one fetches a snapshot, or has lacked a committed entry for seconds, as with a stalled
+ * disk. Unlike !caught_up, this does not hold during a mere burst of writes. */
+static inline bool sr_member_is_far_behind(const struct sr_member_progress *one)
+{
+    const uint64_t lag_ms_max = 5000; /* a client's usual timeout */
+    return !one->caught_up && (one->snapshot_total > 0 || one->lag_ms > lag_ms_max);
+}
+
 /* Returns the ID of one of the @count @members that has needs_this_leader, or 0. */
 static inline uint64_t sr_progress_needs_leader(const struct sr_member_progress *members,
                                                 size_t count)

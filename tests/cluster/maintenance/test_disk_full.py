@@ -184,11 +184,31 @@ def test_a_voter_that_is_down_does_not_count_as_having_space(disks):
     full.disk.fill(leave=RESERVE // 2)
     expect_low_space(full)
     assert put(leader, "probe") is None
+    drain = disks.strongroom("member", "drain", down.name, check=False)
+    assert drain.returncode != 0 and "another voter is out of space" in drain.stderr, drain.stderr
     assert down.stop() == 0
     wait_for(lambda: rejects_puts(leader), "the leader to reject puts")
     expect_cleanup_works(disks, leader)
     down.start()
     wait_for(lambda: put(leader, "probe") is None, "the leader to accept puts again")
+
+
+def test_a_voter_with_a_stalled_disk_does_not_count_as_having_space(disks):
+    leader, (full, stalled) = disks.wait_leader(), disks.followers()
+    assert put(leader, "kept", b"kept") is None
+    write_deletable_keys(leader)
+    full.disk.fill(leave=RESERVE // 2)
+    expect_low_space(full)
+    stalled.disk.freeze()
+    try:
+        wait_for(lambda: rejects_puts(leader), "the leader to reject puts")
+        expect_cleanup_works(disks, leader)
+    finally:
+        stalled.disk.thaw()
+    wait_for(lambda: put(leader, "probe") is None, "the leader to accept puts again")
+    # The full voter itself may be drained, as to enlarge its disk.
+    wait_for(lambda: disks.strongroom("member", "drain", full.name, check=False).returncode == 0, "the drain")
+    assert full.wait_exit() == 0
 
 
 def test_a_start_on_a_full_disk_waits_for_space(one_node):
