@@ -95,6 +95,23 @@ static bool has_successor(const struct takeover *takeover, const Strongroom__Gen
     return false;
 }
 
+/* Whether backups of @generation, or of a later cluster, were not read. The removal of a member
+ * rotates the keys, so an old disk or an old fingerprint fails at exactly the backups that show it.
+ */
+static bool has_unread_backups(const struct sr_takeover_reader *reader,
+                               const Strongroom__Generation *generation)
+{
+    for (const struct sr_reader_item *item = reader->items; item != NULL; item = item->next) {
+        const Strongroom__Generation *own =
+            item->is_of_parent ? &reader->parent.generation : &item->generation;
+        if ((item->read.failure.status != SR_OK || item->read.is_distrusted) &&
+            !sr_generation_is_higher(generation, own)) {
+            return true;
+        }
+    }
+    return false;
+}
+
 /* A configuration has no such role. As a voter, a learner would change the size of the quorum. */
 static bool is_learner(const Strongroom__MemberInfo *member)
 {
@@ -165,8 +182,8 @@ static int adopt_members(struct sr_config *config, struct old_members old, struc
                             config->name);
 }
 
-/* Lists the nodes that get a slot, although they may be retired machines. @is_outdated: a later
- * cluster than that of @latest has served. */
+/* Lists the nodes that get a slot, although they may be retired machines. @is_outdated: the
+ * members may have changed since @latest. */
 static void list_doubtful(const struct sr_config *config, const struct latest_members *latest,
                           bool is_outdated, struct losses *losses)
 {
@@ -235,8 +252,7 @@ static void print_members(const struct sr_config *config, const struct latest_me
     }
     if (old.count > 0 && is_outdated) {
         output_result(NULL,
-                      "  %-12s those of a later cluster are unknown, so check that no node below "
-                      "is retired\n",
+                      "  %-12s later changes are unknown, so check that no node below is retired\n",
                       "");
     }
     for (unsigned i = 0; i < config->cluster.members_count; i++) {
@@ -254,7 +270,8 @@ int takeover_plan_members(struct takeover *takeover, const struct takeover_paren
 {
     struct latest_members latest;
     find_latest_members(takeover, parent, of_source, &latest);
-    bool is_outdated = has_successor(takeover, &latest.generation);
+    bool is_outdated = has_successor(takeover, &latest.generation) ||
+                       has_unread_backups(&takeover->reader, &latest.generation);
     /* The operator returns to the source's machines, as when undoing a promotion, which has removed
      * the old voters. The source's members are then like a list, and each difference is a loss. */
     bool returns = !has_name(latest.old, config->name) && has_name(of_source, config->name);

@@ -173,7 +173,7 @@
       "expect it",                                                                                 \
       "add it to cluster.members, unless it must not return")                                      \
     X(UNCONFIRMED_MEMBER, false,                                                                   \
-      "%s at %.200s was a member, but a later cluster may have removed it: it can join, and then " \
+      "%s at %.200s was a member, but may have been removed since: it can join, and then "         \
       "receives all data",                                                                         \
       "if that machine is retired, replace cluster.join by a list in cluster.members")             \
     /* Only a promotion has these. It announces nothing in advance, and has no recovery key. */    \

@@ -142,6 +142,29 @@ def test_a_node_that_a_later_cluster_has_removed_gets_no_slot(site, command):
     assert missing(cluster, n3) == set()
 
 
+def test_a_removal_in_backups_that_cannot_be_read_is_a_loss(site):
+    """The removal rotates the backup secret, so an older disk cannot decrypt the backups that show it."""
+    cluster, (n1, n2) = site.cluster, site.nodes
+    site.run()
+    members.wait_level(cluster, site.nodes, members.LEVEL)
+    assert n1.stop() == 0
+    source = RecoverySource(n1)
+    source.data_dir = shutil.copytree(n1.data_dir, n1.dir / "old")
+    backdate(source.data_dir)
+    n1.start()
+    cluster.wait_ready()
+    earlier = set(site.target.glob("*/full/*.srm"))
+    cluster.untrack(n2)
+    cluster.strongroom("member", "remove", "n2", "--force")
+    wait_for(lambda: set(site.target.glob("*/full/*.srm")) - earlier, "a full backup with the new secret")
+    n1.kill()
+    shutil.rmtree(n1.data_dir)
+    n1.join = {"peers": ["127.0.0.1:9"]}
+    n1.write_config()
+    doubted = losses(recover(cluster, n1, [source]))
+    assert any(loss.startswith(f"n2 at {n2.peer_address} {UNCONFIRMED_MEMBER}") for loss in doubted), doubted
+
+
 @both_commands
 def test_a_rehearsal_expects_no_member_of_the_source(site, command):
     _, _, n3 = replace_n2_and_stop(site)

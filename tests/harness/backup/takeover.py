@@ -13,7 +13,7 @@ TAKEN_OVER_SINCE = "has taken over since"
 LATER_BACKUPS = "has later backups"
 LATER_WRITES = "later writes are not included"
 UNKNOWN_MEMBER = "is in cluster.members, but was not a member"
-UNCONFIRMED_MEMBER = "was a member, but a later cluster may have removed it"
+UNCONFIRMED_MEMBER = "was a member, but may have been removed since"
 OMITTED_MEMBER = "was a member, but is not in cluster.members"
 OTHER_HISTORY = "has backups that are not known to be of the disks' history"
 # Also listed within one history, if a restriction was lifted after the disk was copied and a full backup has followed, or if the
