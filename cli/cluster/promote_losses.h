@@ -19,7 +19,9 @@
 /* The error for a certificate whose revocation the standbys have missed. The promotion would merge
  * that revocation, and the new cluster would reject the command before it could report the
  * result. */
-#define PROMOTE_REVOKED_TEXT "the backups show that this certificate has been revoked: use another"
+#define PROMOTE_REVOKED_TEXT                                                                       \
+    "the backups show that this certificate has been revoked, or that its name is bound to "       \
+    "another key: use another"
 
 /* Makes @source read the backups. Returns the response, which is valid until the next survey,
  * or NULL with source->err set. After a timeout, the node continues, so call again with the same

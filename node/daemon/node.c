@@ -533,8 +533,7 @@ void sr_node_stop(struct sr_node *node)
     pthread_mutex_destroy(&node->failover_mutex);
     pthread_mutex_destroy(&node->backup_read.mutex);
     sr_buf_close(&node->backup_read.response);
-    sr_buf_close(&node->backup_read.revoked);
-    sr_buf_close(&node->backup_read.revoked_names);
+    sr_later_access_close(&node->backup_read.access);
     pthread_mutex_destroy(&node->defragment.mutex);
     sem_destroy(&node->wake);
     sr_free(node);

@@ -25,6 +25,7 @@
 #include "node/datadir/datadir.h"
 #include "node/datadir/scrubber.h"
 #include "node/encryption/rotation.h"
+#include "node/failover/later_rows.h"
 #include "node/failover/statement.h"
 #include "node/snapshot/snapshots.h"
 
@@ -87,9 +88,9 @@ struct sr_node {
     struct {
         pthread_mutex_t mutex; /* held while the targets are read */
         uint64_t run_id;
-        struct sr_buf response;               /* packed, without revokes_caller */
-        struct sr_buf revoked, revoked_names; /* as in struct sr_later_rows */
-        uint64_t finished_ms;                 /* monotonic; 0: there has been no read */
+        struct sr_buf response; /* packed, without revokes_caller */
+        struct sr_later_access access;
+        uint64_t finished_ms; /* monotonic; 0: there has been no read */
     } backup_read;
     struct sr_log_rate denied_steps;
     struct sr_log_rate ignored_successors;
@@ -134,7 +135,7 @@ Strongroom__V1__LineageFile *sr_node_lineage_file(void *arg);
 int sr_node_failover(void *arg, const struct sr_failover_call *call,
                      const Strongroom__V1__FailoverStatusResponse *own, struct sr_err *err);
 int sr_node_read_backups(void *arg, uint64_t run_id, const char *actor, uint64_t revocation_id,
-                         struct sr_buf *out, struct sr_err *err);
+                         const uint8_t *key_fingerprint, struct sr_buf *out, struct sr_err *err);
 bool sr_node_on_successor(void *arg, uint64_t member, const Strongroom__Lineage *lineage);
 struct sr_successor_checks sr_node_successor_checks(struct sr_node *node);
 /* Durably records the successor for the next start. Main thread. SR_IO, SR_NO_SPACE. */

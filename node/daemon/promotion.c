@@ -59,6 +59,20 @@ struct verification {
     enum confirmation confirmation;
 };
 
+static bool is_operator(const struct sr_config *config, const char *name)
+{
+    return sr_policy_lists(config->cluster.failover_operators,
+                           config->cluster.failover_operators_count, name);
+}
+
+/* Whether @name may give the second signature under @policy. */
+static bool may_approve(const struct sr_config *config, const struct sr_policy *policy,
+                        const char *name)
+{
+    return is_operator(config, name) || sr_policy_lists(policy->cluster.administrators,
+                                                        policy->cluster.administrators_count, name);
+}
+
 /* Implements struct sr_verifier. With @member, the signature must be by that member's peer
  * certificate. Otherwise it must be by an operator's client certificate. */
 static int check_signature(void *arg, const Strongroom__Signature *signature,
@@ -77,12 +91,8 @@ static int check_signature(void *arg, const Strongroom__Signature *signature,
         return SR_OK;
     }
     bool is_approval = statement->kind == SR_STATEMENT_APPROVAL;
-    if (member == NULL &&
-        !sr_policy_lists(config->cluster.failover_operators,
-                         config->cluster.failover_operators_count, signature->name) &&
-        !(is_approval &&
-          sr_policy_lists(config->policy.cluster.administrators,
-                          config->policy.cluster.administrators_count, signature->name))) {
+    if (member == NULL && !(is_approval ? may_approve(config, &config->policy, signature->name)
+                                        : is_operator(config, signature->name))) {
         return sr_err_set(err, SR_REJECTED, "the signer is not in cluster.failover_operators%s",
                           is_approval ? " or cluster.administrators" : "");
     }
@@ -173,34 +183,39 @@ static int read_backups(struct sr_node *node, uint64_t run_id, struct sr_err *er
         return sr_err_set(err, SR_AGAIN, "the node is stopping or restarting");
     }
     pack_later_rows(later, &node->backup_read.response);
-    sr_buf_close(&node->backup_read.revoked);
-    node->backup_read.revoked = SR_TAKE(later->revoked);
-    sr_buf_close(&node->backup_read.revoked_names);
-    node->backup_read.revoked_names = SR_TAKE(later->revoked_names);
+    sr_later_access_close(&node->backup_read.access);
+    node->backup_read.access = SR_TAKE(later->access);
     node->backup_read.run_id = run_id;
     node->backup_read.finished_ms = sr_clock_monotonic_ms();
     return SR_OK;
 }
 
-static bool is_revoked_in_backups(const struct sr_node *node, const char *name,
-                                  uint64_t revocation_id)
+/* Rejects a second certificate that the backups no longer accept. The step verifies its signature
+ * later, and so also rejects a malformed one. */
+static int check_approver(struct sr_node *node, const Strongroom__Signature *approval,
+                          struct sr_err *err)
 {
-    struct sr_reader reader =
-        sr_reader_of(node->backup_read.revoked.data, node->backup_read.revoked.size);
-    bool is_revoked = false;
-    while (!is_revoked && sr_reader_left(&reader) > 0) {
-        is_revoked = sr_read_u64(&reader) == revocation_id;
+    const struct sr_later_access *access = &node->backup_read.access;
+    const struct sr_config *config = atomic_load(&node->shared_config);
+    struct sr_tls_port *port = sr_certificates_port(node->certificates, SR_PORT_CLIENT);
+    uint8_t key[SR_KEY_FINGERPRINT_BYTES] = {0};
+    (void)sr_tls_signer_key(approval, key);
+    if (sr_later_access_revokes(access, approval->name, sr_tls_signer_revocation_id(port, approval),
+                                key)) {
+        return sr_err_set(err, SR_KEY,
+                          "the backups show that the second certificate has been revoked, or that "
+                          "its name is bound to another key");
     }
-    reader =
-        sr_reader_of(node->backup_read.revoked_names.data, node->backup_read.revoked_names.size);
-    while (!is_revoked && sr_reader_left(&reader) > 0) {
-        is_revoked = sr_bytes_equal(sr_read_bytes(&reader, sr_read_u8(&reader)), sr_bytes_of(name));
+    if (access->has_policy && !may_approve(config, &access->policy, approval->name)) {
+        return sr_err_set(
+            err, SR_KEY,
+            "the backups show that the second certificate is not that of an administrator");
     }
-    return is_revoked;
+    return SR_OK;
 }
 
 int sr_node_read_backups(void *arg, uint64_t run_id, const char *actor, uint64_t revocation_id,
-                         struct sr_buf *out, struct sr_err *err)
+                         const uint8_t *key_fingerprint, struct sr_buf *out, struct sr_err *err)
 {
     struct sr_node *node = arg;
     Strongroom__V1__FailoverReadResponse own = STRONGROOM__V1__FAILOVER_READ_RESPONSE__INIT;
@@ -213,7 +228,8 @@ int sr_node_read_backups(void *arg, uint64_t run_id, const char *actor, uint64_t
     /* The stored response is independent of the caller. Protobuf merges two packed messages in a
      * row into one, so the caller's own field is appended. */
     if (status == SR_OK) {
-        own.revokes_caller = is_revoked_in_backups(node, actor, revocation_id);
+        own.revokes_caller = sr_later_access_revokes(&node->backup_read.access, actor,
+                                                     revocation_id, key_fingerprint);
         sr_buf_append(out, node->backup_read.response.data, node->backup_read.response.size);
         sr_message_append(out, &own.base);
     }
@@ -221,12 +237,13 @@ int sr_node_read_backups(void *arg, uint64_t run_id, const char *actor, uint64_t
     return status;
 }
 
-/* Rejects a Detach call with SR_KEY if the backups revoke one of its certificates.
+/* Rejects a Detach call with SR_KEY if the backups no longer accept one of its certificates.
  *
- * Standbys that were cut off can have missed the revocation of a stolen certificate. The command
- * checks that too, but a thief need not use the command. No promotion is decided unless its source,
- * the first voter, has stored the proposal, so it is enough that the source checks. It has usually
- * just read the backups for the command. */
+ * Standbys that were cut off can have missed the response to a theft: a revocation, a binding of
+ * the name to a new key, or the removal of an administrator (decision 0514). The command checks
+ * that too, but a thief need not use the command. No promotion is decided unless its source, the
+ * first voter, has stored the proposal, so it is enough that the source checks. It has usually just
+ * read the backups for the command. */
 static int check_backups(struct sr_node *node, const struct sr_failover_call *call,
                          struct sr_err *err)
 {
@@ -236,18 +253,17 @@ static int check_backups(struct sr_node *node, const struct sr_failover_call *ca
         decision->voters[0] != node->dir.member_id) {
         return SR_OK;
     }
-    struct sr_tls_port *port = sr_certificates_port(node->certificates, SR_PORT_CLIENT);
-    uint64_t approver = approval != NULL ? sr_tls_signer_revocation_id(port, approval) : 0;
     pthread_mutex_lock(&node->backup_read.mutex);
     uint64_t read_ms = node->backup_read.finished_ms;
     bool is_recent = read_ms != 0 && sr_clock_monotonic_ms() - read_ms <= BACKUP_READ_AGE_MS_MAX;
     int status = is_recent ? SR_OK : read_backups(node, 0, err);
-    if (status == SR_OK && is_revoked_in_backups(node, call->actor, call->revocation_id)) {
-        status = sr_err_set(err, SR_KEY, "the backups show that this certificate has been revoked");
-    } else if (status == SR_OK && approval != NULL &&
-               is_revoked_in_backups(node, approval->name, approver)) {
+    if (status == SR_OK && sr_later_access_revokes(&node->backup_read.access, call->actor,
+                                                   call->revocation_id, call->key_fingerprint)) {
         status = sr_err_set(err, SR_KEY,
-                            "the backups show that the second certificate has been revoked");
+                            "the backups show that this certificate has been revoked, or that its "
+                            "name is bound to another key");
+    } else if (status == SR_OK && approval != NULL) {
+        status = check_approver(node, approval, err);
     }
     pthread_mutex_unlock(&node->backup_read.mutex);
     return status;

@@ -34,9 +34,10 @@ struct sr_failover_call {
     /* A Promote call must be signed under this name. An approval must have another, or one person
      * could give both signatures. */
     const char *actor; /* an authenticated failover operator */
-    /* Identifies the operator's certificate. A standby may have missed its revocation, so the
-     * daemon also compares it with the revocations in the backups. */
+    /* These identify the operator's certificate and its key. A standby may have missed a revocation
+     * or a binding, so the daemon also compares them with those in the backups. */
     uint64_t revocation_id;
+    const uint8_t *key_fingerprint; /* as in proto/identity.h */
     /* Describes the connection for the audit log, as in a Command. Promote stores it, because the
      * audit entry is written only after the restart. */
     ProtobufCBinaryData client;

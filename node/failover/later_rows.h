@@ -18,6 +18,8 @@
 #include <stdatomic.h>
 
 #include "node/datadir/datadir.h"
+#include "proto/identity.h"
+#include "storage/policy/policy.h"
 #include "storage/state/backup/remainder.h"
 #include "storage/state/takeover/install_command.h"
 
@@ -42,6 +44,15 @@ struct sr_later_loss {
     char detail[SR_ERR_TEXT_MAX];
 };
 
+/* Whom the rows no longer accept. Such a certificate must not promote the standbys, although their
+ * own state still accepts it. Zeroed, it rejects no one. */
+struct sr_later_access {
+    struct sr_buf revoked;               /* revocation IDs (node/net/tls_revoked.h), each a u64 */
+    struct sr_identity_rules identities; /* the revoked names, and the bindings of the policy */
+    bool has_policy;                     /* the rows have a later policy than the standby */
+    struct sr_policy policy;
+};
+
 struct sr_later_rows {
     /* The rows to install. They must fit in one log entry, so they are limited to
      * SR_PROMOTION_ROWS_BYTES_MAX. If there are more, this is empty, and there is a loss. A part of
@@ -57,10 +68,7 @@ struct sr_later_rows {
     int64_t parent_revision; /* likewise, but only in the backups of the standby's own cluster */
     uint64_t parent_index;   /* the log entry at which those backups end */
     uint64_t parent_term;
-    /* The revocation IDs (node/net/tls_revoked.h) in the rows, each a u64. They are listed even if
-     * the rows were too many, because a revoked certificate must not promote the standbys. */
-    struct sr_buf revoked;
-    struct sr_buf revoked_names; /* likewise the revoked identities, each after its size u8 */
+    struct sr_later_access access; /* it is complete even if the rows were too many */
     /* There is space for one loss for each target of each policy, one for too many policies, and
      * one for too many rows, so none is omitted. */
     struct sr_later_loss losses[SR_PROMOTION_LOSSES_MAX];
@@ -82,5 +90,12 @@ int sr_later_rows_find_erased(struct sr_later_rows *later, struct sr_store *stor
                               struct sr_err *err);
 void sr_later_rows_free(struct sr_later_rows *later); /* accepts NULL */
 SR_DEFINE_AUTO_PTR(sr_later_rows_free, struct sr_later_rows *);
+
+/* Whether @access revokes the certificate or its name, or binds that name to other keys. */
+bool sr_later_access_revokes(const struct sr_later_access *access, const char *name,
+                             uint64_t revocation_id,
+                             const uint8_t key_fingerprint[SR_KEY_FINGERPRINT_BYTES]);
+/* Frees the contents of @access, and zeroes it. */
+void sr_later_access_close(struct sr_later_access *access);
 
 #endif

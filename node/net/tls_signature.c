@@ -152,3 +152,12 @@ uint64_t sr_tls_signer_revocation_id(struct sr_tls_port *port,
     sr_tls_bundle_free(bundle);
     return result == X509_V_OK ? sr_tls_revocation_id_of(port, path, sk_X509_value(chain, 0)) : 0;
 }
+
+bool sr_tls_signer_key(const Strongroom__Signature *signature,
+                       uint8_t ret[SR_KEY_FINGERPRINT_BYTES])
+{
+    SR_AUTO(chain_close) STACK_OF(X509) *chain = sk_X509_new_null();
+    sr_check(chain != NULL);
+    return decode_chain(signature->certificates, chain) &&
+           sr_tls_certificate_key(sk_X509_value(chain, 0), ret);
+}

@@ -8,6 +8,7 @@
 
 #include "node/net/tls_bundle.h"
 #include "proto/cluster.pb-c.h"
+#include "proto/identity.h"
 
 /* Signs @digest with the certificate of @bundle. The signature's name is the identity that this
  * certificate has as a client. @arena must be unlimited, and owns the result. If the key cannot
@@ -28,5 +29,9 @@ int sr_tls_check_signature(struct sr_tls_port *port, const Strongroom__Signature
  * do not accept it. Verifies nothing else. */
 uint64_t sr_tls_signer_revocation_id(struct sr_tls_port *port,
                                      const Strongroom__Signature *signature);
+/* Writes the key fingerprint of the certificate in @signature to @ret. False: it is malformed.
+ * Verifies nothing. */
+bool sr_tls_signer_key(const Strongroom__Signature *signature,
+                       uint8_t ret[SR_KEY_FINGERPRINT_BYTES]);
 
 #endif

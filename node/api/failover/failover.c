@@ -135,6 +135,14 @@ static void handle_status(struct sr_api *api, struct sr_call *call, ProtobufCMes
     }
 }
 
+/* A worker can outlive its call. Without a key, @ret stays zeroed, which matches no binding. */
+static void copy_key_fingerprint(const struct sr_call *call, uint8_t ret[SR_KEY_FINGERPRINT_BYTES])
+{
+    if (call->key_fingerprint != NULL) {
+        memcpy(ret, call->key_fingerprint, SR_KEY_FINGERPRINT_BYTES);
+    }
+}
+
 /* ---- Reading the backups ---- */
 
 struct read_worker {
@@ -143,6 +151,7 @@ struct read_worker {
     uint64_t run_id;
     char actor[SR_ACTOR_BYTES_MAX + 1];
     uint64_t revocation_id;
+    uint8_t key_fingerprint[SR_KEY_FINGERPRINT_BYTES];
     struct sr_buf response; /* packed; this and the next are valid once the thread has exited */
     struct sr_err err;
 };
@@ -152,7 +161,7 @@ static void run_read(struct api_worker *worker)
     struct read_worker *task = sr_container(worker, struct read_worker, worker);
     struct sr_err err = {0};
     if (task->env->read_backups(task->env->arg, task->run_id, task->actor, task->revocation_id,
-                                &task->response, &err) != SR_OK) {
+                                task->key_fingerprint, &task->response, &err) != SR_OK) {
         task->err = err;
     }
 }
@@ -198,6 +207,7 @@ static void handle_read_backups(struct sr_api *api, struct sr_call *call, Protob
     task->run_id = ((const Strongroom__V1__FailoverReadRequest *)message)->run_id;
     (void)snprintf(task->actor, sizeof(task->actor), "%s", call->actor);
     task->revocation_id = call->revocation_id;
+    copy_key_fingerprint(call, task->key_fingerprint);
     if (!api_worker_start(api, &task->worker, call, &kind)) {
         free_read(&task->worker);
     }
@@ -213,6 +223,7 @@ struct step_worker {
     struct sr_buf client;
     char actor[SR_ACTOR_BYTES_MAX + 1];
     uint64_t revocation_id;
+    uint8_t key_fingerprint[SR_KEY_FINGERPRINT_BYTES];
     Etcdserverpb__ResponseHeader header;
     char heartbeat[SR_HEARTBEAT_TEXT_BYTES];
     sr_failover_status own;
@@ -225,6 +236,7 @@ static void run_step(struct api_worker *worker)
     struct sr_failover_call call = {.method = task->method,
                                     .actor = task->actor,
                                     .revocation_id = task->revocation_id,
+                                    .key_fingerprint = task->key_fingerprint,
                                     .client = {task->client.size, task->client.data}};
     struct sr_arena arena;
     sr_arena_init(&arena, SR_UNPACK_BYTES_MAX);
@@ -283,6 +295,7 @@ static void start_step(struct sr_api *api, struct sr_call *call, enum sr_failove
     task->env = api->env;
     task->method = method;
     task->revocation_id = call->revocation_id;
+    copy_key_fingerprint(call, task->key_fingerprint);
     sr_message_append(&task->request, request);
     sr_buf_append(&task->client, call->client.data, call->client.size);
     (void)snprintf(task->actor, sizeof(task->actor), "%s", call->actor);

@@ -350,6 +350,37 @@ def test_a_merge_revokes_identities_but_no_administrator(site):
     assert [row["identity"] for row in cli_json(new, "identity", "list")] == ["leaver"]
 
 
+@pytest.mark.parametrize("command", ["restore", "recover", "merge"])
+def test_a_later_binding_is_carried_over(site, command):
+    binding = "ann=sha256:" + "5f" * 32
+
+    def bind(old):
+        old.apply_policy({"cluster.public_keys": [binding]})
+
+    if command == "merge":
+        new = miss(site, bind)
+        accept(site, new, merge(site, new))
+        confirm_all(new, "policy")
+    else:
+        revision, source = site.cluster.revision(), RecoverySource(site.first)
+        assert site.first.stop() == 0
+        source.data_dir = shutil.copytree(site.first.data_dir, site.path / "old")
+        backdate(source.data_dir)
+        site.cluster.start()
+        bind(site.cluster)
+        back_up_changes(site.cluster)
+        site.end()
+        new = site.spare()
+        if command == "restore":
+            done = site.restore_on(new, "--at", str(revision))
+        else:
+            done = recover(new, new.nodes[0], [source], "--takeover-key", site.key)
+        done = accept_losses(done, *losses(done)) if losses(done) else done
+        assert done.returncode == 0, done.stdout + done.stderr
+        new.start()
+    assert binding in new.strongroom("policy", "show").stdout
+
+
 def test_a_merge_from_an_old_disk_has_what_was_never_witnessed(site):
     run(site.cluster, "user add leaver --no-password")
     back_up_changes(site.cluster)

@@ -11,6 +11,7 @@ from etcd3.etcdrpc import rpc_pb2, rpc_pb2_grpc
 
 from harness import failover
 from harness.audit import cluster as audited
+from harness.auth.tls import connect
 from harness.backup.access import back_up_changes, erase, hidden, hide, holds, readable, run, users
 from harness.backup.purges import KEY, RETENTION, confirm, request_purge, values
 from harness.backup.site import Site, unreachable
@@ -31,6 +32,7 @@ from harness.settings import reload
 
 NOTES = json.dumps({"ward": "east"}, separators=(",", ":"))
 EMPTY = "has none of the backups"
+OPERATORS = ["failover", "approver"]
 
 
 @pytest.fixture
@@ -324,7 +326,7 @@ def test_a_later_password_or_deletion_ends_the_sessions_of_that_user(site):
     assert [is_valid(site.standbys[0], token) for token in tokens] == [False, False, True]
 
 
-@pytest.mark.parametrize("revoked", ["failover", "approver"])
+@pytest.mark.parametrize("revoked", OPERATORS)
 def test_the_source_rejects_a_certificate_that_the_backups_revoke(site, revoked):
     cluster, [standby] = site.cluster, site.standbys
     site.run()
@@ -358,6 +360,55 @@ def test_a_promotion_follows_the_identities_that_the_backups_revoke(site, revoke
     else:
         failover.promote(site.cluster)
         assert [row["identity"] for row in cli_json(site.cluster, "identity", "list")] == [revoked]
+
+
+def miss_policy(site, settings):
+    """Changes the policy while the standbys are down, and loses the voter."""
+    site.run()
+    stop_standbys(site)
+    site.cluster.apply_policy(settings)
+    back_up_changes(site.cluster)
+    site.first.kill()
+    start_standbys(site)
+
+
+def binding(cluster, name, key_of):
+    """Returns the entry of cluster.public_keys that binds the name to the key of the client key_of."""
+    if not (cluster.pki.dir / f"{key_of}.crt").exists():
+        cluster.pki.client(key_of)
+    return cli_json(cluster, "cert", "binding", name, cluster.pki.path(f"{key_of}.crt"))[0]["binding"]
+
+
+def test_a_promoted_cluster_rejects_a_key_that_a_later_policy_has_replaced(site):
+    cluster, [standby] = site.cluster, site.standbys
+    cluster.pki.client("ann")
+    bindings = [binding(cluster, "ann", "replacement"), *(binding(cluster, one, one) for one in OPERATORS)]
+    miss_policy(site, {"cluster.public_keys": bindings})
+    stolen = cluster.tls_context("ann", alpn=())
+    assert connect(stolen, standby.client_port)
+    failover.promote(cluster, "--force")  # with both certificates, whose keys are the bound ones
+    wait_for(lambda: not connect(stolen, standby.client_port), "the stolen key to be rejected")
+
+
+@pytest.mark.parametrize("name", OPERATORS)
+def test_the_source_rejects_a_key_that_a_later_policy_has_replaced(site, name):
+    cluster, [standby] = site.cluster, site.standbys
+    miss_policy(site, {"cluster.public_keys": [binding(cluster, name, "replacement")]})
+    with pytest.raises(grpc.RpcError, match="certificate has been revoked"):
+        failover.call(standby, "Detach", failover.new_decision([standby]), approver="approver")
+    if name == "failover":
+        assert "has been revoked" in dry_run(site)["obstacle"] and "has been revoked" in promote(site).stderr
+    assert not failover.step(standby, "Status").detached
+
+
+def test_the_source_rejects_the_approval_of_a_former_administrator(site):
+    [standby] = site.standbys
+    miss_policy(site, {"cluster.administrators": ["app", "successor"]})
+    with pytest.raises(grpc.RpcError, match="not that of an administrator"):
+        failover.call(standby, "Detach", failover.new_decision([standby]), approver="root")
+    assert not failover.step(standby, "Status").detached
+    failover.call(standby, "Detach", failover.new_decision([standby]), approver="app")
+    assert failover.step(standby, "Status").detached
 
 
 def test_a_loss_after_the_consent_is_reported(site):
