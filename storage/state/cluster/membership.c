@@ -15,8 +15,11 @@
 #include "base/check.h"
 #include "proto/command.h"
 #include "proto/level.h"
+#include "proto/message.h"
 #include "proto/rejection.h"
+#include "storage/mvcc/control/control_table.h"
 #include "storage/state/cluster/cluster_command.h"
+#include "storage/state/cluster/expected_members.h"
 
 /* ---- Validation ---- */
 
@@ -148,6 +151,35 @@ static bool is_valid(struct sr_bytes packed)
     return membership != NULL && sr_membership_is_valid(membership);
 }
 
+/* Appends the members that a manifest would list, and nothing at a level at which it lists none.
+ * Apply has no clock, so reserved slots count even after they have expired. */
+static void pack_manifest_members(const Strongroom__Membership *membership, struct sr_buf *out)
+{
+    struct sr_expected_members members;
+    if (sr_cluster_feature_level(membership) >= SR_LEVEL_MANIFEST_MEMBERS) {
+        Strongroom__Membership list = STRONGROOM__MEMBERSHIP__INIT;
+        sr_expected_members(membership, 0, &members);
+        list.members = members.list;
+        list.n_members = members.count;
+        sr_message_append(out, &list.base);
+    }
+}
+
+/* A restore expects the members in the newest manifest, so a change of them makes a backup due
+ * (decision 0515). Other changes of the membership, such as alarms and restart locks, do not. */
+static void note_changed_members(struct sr_store *store, const Strongroom__Membership *before)
+{
+    SR_SHARED const Strongroom__Membership *after =
+        sr_system_record_current(store, SR_SYSTEM_MEMBERSHIP);
+    SR_AUTO(sr_buf_close) struct sr_buf old_list = {0};
+    SR_AUTO(sr_buf_close) struct sr_buf new_list = {0};
+    pack_manifest_members(before, &old_list);
+    pack_manifest_members(after, &new_list);
+    if (!sr_bytes_equal(sr_buf_bytes(&old_list), sr_buf_bytes(&new_list))) {
+        sr_control_note_change(store);
+    }
+}
+
 static int update_membership(struct sr_store *store, struct sr_statehash *hash,
                              const Strongroom__ClusterChange *command, struct sr_reply *reply,
                              struct sr_err *err)
@@ -165,6 +197,7 @@ static int update_membership(struct sr_store *store, struct sr_statehash *hash,
     /* An empty result means that the command has changed nothing, as when it is repeated. */
     if (packed.size > 0) {
         SR_TRY(sr_membership_install(store, hash, sr_buf_bytes(&packed), err));
+        note_changed_members(store, before);
     }
     /* The response is built only if a caller on this node waits for it, or it is stored for a
      * retry. */

@@ -2,6 +2,7 @@
 """Tests which nodes a restore or a recovery expects after the members have changed (decision 0500)."""
 
 import json
+import re
 import shutil
 import struct
 
@@ -18,6 +19,7 @@ from harness.backup.takeover import (
     accept_losses,
     losses,
 )
+from harness.backup.witnesses import wait_witnessed
 from harness.cluster import wait_for
 from harness.process import preload
 
@@ -31,21 +33,31 @@ def site(tmp_path):
     made.close()
 
 
+def add_n3(site):
+    cluster = site.cluster
+    n3 = cluster.new_node("n3", "c", cluster.dir / "n3.token")
+    n3.backup = site.first.backup
+    n3.write_config()
+    members.add(cluster, n3, "--token-file", cluster.dir / "n3.token")
+    n3.start()
+    cluster.strongroom("member", "wait", "n3")
+    return n3
+
+
+def remove_n2(site, n2):
+    site.cluster.untrack(n2)
+    site.cluster.strongroom("member", "remove", "n2", "--force")
+    n2.wait_exit()
+    site.cluster.wait_ready()
+
+
 def replace_n2_and_stop(site):
     """Returns n1, n2, and n3, which has replaced n2 after the only full backup. The file of n1 still lists n2."""
     cluster, (n1, n2) = site.cluster, site.nodes
     site.run()
     members.wait_level(cluster, site.nodes, members.LEVEL)
-    n3 = cluster.new_node("n3", "c", cluster.dir / "n3.token")
-    n3.backup = n1.backup
-    n3.write_config()
-    members.add(cluster, n3, "--token-file", cluster.dir / "n3.token")
-    n3.start()
-    cluster.strongroom("member", "wait", "n3")
-    cluster.untrack(n2)
-    cluster.strongroom("member", "remove", "n2", "--force")
-    n2.wait_exit()
-    cluster.wait_ready()
+    n3 = add_n3(site)
+    remove_n2(site, n2)
     cluster.put("bed/7", "taken")
     site.back_up(cluster)
     for node in n1, n3:
@@ -70,6 +82,24 @@ def missing(cluster, node):
     """Returns the findings about nodes that have not joined."""
     wait_for(lambda: cluster.can_read(node), f"{node.name} to serve")
     return {found for found in cluster.findings([node]) if found[0] in ("member_reserved", "member_missing")}
+
+
+@pytest.mark.parametrize("change", ["add", "remove"])
+def test_the_backups_of_an_idle_cluster_follow_its_members(site, change):
+    """No record is written, and there is no audit log, so neither causes a backup."""
+    cluster, (n1, n2) = site.cluster, site.nodes
+    site.run()
+    members.wait_level(cluster, site.nodes, members.LEVEL)
+    wait_witnessed(cluster)
+    if change == "add":
+        expected = [n1, n2, add_n3(site)]
+    else:
+        remove_n2(site, n2)
+        expected = [n1]
+    wait_witnessed(cluster)
+    site.end()
+    printed = site.restore_on(site.spare()).stdout
+    assert sorted(re.findall(r"(n\d) at (\S+), zone", printed)) == [(one.name, one.peer_address) for one in expected]
 
 
 @both_commands
