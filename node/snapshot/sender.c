@@ -20,6 +20,9 @@
 #include "storage/state/cluster/cluster.h"
 #include "storage/state/history/time_search.h"
 
+_Static_assert(SR_SNAPSHOT_CHUNK_BYTES_MAX + SR_PEER_ENVELOPE_BYTES_MAX < SR_PEER_FRAME_BYTES_MAX,
+               "a chunk is sent in one frame");
+
 #define KEEP_MS         60000
 #define POLL_MS         100
 #define LOG_INTERVAL_NS ((uint64_t)10 * 1000 * 1000 * 1000)

@@ -11,7 +11,6 @@
 #include "base/check.h"
 #include "storage/mvcc/dedup/request_record.h"
 #include "storage/mvcc/lmdb/record.h"
-#include "storage/state/backup/protection.h"
 #include "storage/state/system_records.h"
 
 #define MAGIC       "SRIMAGE\n"
@@ -19,27 +18,6 @@
 
 /* ---- Header ---- */
 
-/* The system records at their limits, with upper estimates of what each element takes. */
-#define SYSTEM_RECORDS_BYTES_MAX                                                                   \
-    (SR_USERS_BYTES_MAX + SR_DICTIONARIES_BYTES_MAX + (size_t)SR_DICTIONARIES_MAX * 144 +          \
-     (size_t)(SR_SESSIONS_MAX + SR_FAILED_LOGINS_MAX) * (SR_USER_NAME_BYTES_MAX + 80) +            \
-     (size_t)SR_AUDIT_READS_MAX * (SR_AUDIT_PREFIX_BYTES_MAX + 3) + 2 * SR_POLICY_BYTES_MAX +      \
-     SR_ISSUERS_MAX * (SR_KEY_SET_BYTES_MAX + 3072) +                                              \
-     (size_t)SR_INDEXES_MAX * (512 + SR_INDEX_PATHS_BYTES_MAX) + (size_t)2 * SR_KEY_BYTES_MAX +    \
-     (size_t)(SR_INDEX_ALL_CONFLICTS_MAX + SR_INDEXES_MAX) *                                       \
-         (2 * SR_INDEX_CONFLICT_KEY_BYTES_MAX + 16) +                                              \
-     (size_t)SR_PENDING_ACTIONS_MAX * (1024 + SR_HOLD_NAME_BYTES_MAX) +                            \
-     3 * SR_PENDING_KIND_BYTES_MAX +                                                               \
-     (size_t)(SR_REVOKED_IDENTITIES_MAX + SR_ADMINISTRATORS_MAX) * (2 * SR_ACTOR_BYTES_MAX + 32) + \
-     (size_t)SR_GUARDED_NAMES_MAX * 8 +                                                            \
-     (size_t)SR_EMERGENCIES_MAX * (1024 + SR_EMERGENCY_SUBJECT_BYTES_MAX) +                        \
-     (size_t)SR_PENDING_ACTIONS_MAX * SR_REVOKED_PER_COMMAND_MAX * 8 +                             \
-     (size_t)SR_REVOKED_MAX * 8 + (size_t)SR_ERASURES_LISTED_MAX * 4 * SR_ERASURE_TEXT_BYTES_MAX + \
-     (size_t)SR_KEY_COPIES_MAX * (SR_ERASURE_TEXT_BYTES_MAX + 128) +                               \
-     SR_BACKUP_TARGETS_MAX * (SR_KEPT_FULL_MAX + SR_KEPT_RANGES_MAX) * 48 +                        \
-     (size_t)SR_BACKUP_ENTRIES_MAX * (320 + SR_BACKUP_REASON_BYTES_MAX) + (size_t)256 * 1024)
-
-_Static_assert(SYSTEM_RECORDS_BYTES_MAX < SR_SNAPSHOT_CHUNK_BYTES_MAX, "the header is one chunk");
 _Static_assert(SR_BATCH_BYTES_MAX <= SR_SNAPSHOT_CHUNK_BYTES_MAX, "a chunk holds any version");
 
 /* Returns the flags for the optional sections of @header. */

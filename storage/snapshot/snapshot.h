@@ -35,8 +35,8 @@ struct sr_store;
 #define SR_SNAPSHOT_ID_BYTES   16
 #define SR_SNAPSHOT_HASH_BYTES 32
 /* Chunks are filled up to 1 MiB. A larger record has a chunk of its own. The first chunk holds all
- * system records. */
-#define SR_SNAPSHOT_CHUNK_BYTES_MAX ((size_t)6 * 1024 * 1024)
+ * system records, whose largest size tests/unit/storage/snapshot/test_header_size.c computes. */
+#define SR_SNAPSHOT_CHUNK_BYTES_MAX ((size_t)7 * 1024 * 1024)
 
 /* A position in a snapshot. Everything before it has been read or durably staged. A writer passes
  * it to a reader to resume a transfer. */

@@ -243,7 +243,7 @@ static int remove_legacy(struct step *step, const Strongroom__ErasureEntry *entr
 }
 
 /* Whether @entry fits in the list of incomplete erasures. The list is part of the first chunk of a
- * snapshot, which has this much space for it (storage/snapshot/format.c). */
+ * snapshot, which has this much space for it (SR_SNAPSHOT_CHUNK_BYTES_MAX). */
 static bool can_list(const Strongroom__ErasureState *state, const Strongroom__ErasureEntry *entry)
 {
     size_t bytes = strongroom__erasure_entry__get_packed_size(entry);
