@@ -149,6 +149,11 @@ static int run_verify_report(struct command_context *ctx)
         output_warning(
             "without --signed-by, the author could have forged the checkpoint and its time");
     }
+    if (origin.has_only_later_lists) {
+        output_warning(
+            "the author's certificate had expired before the revocation list was issued, "
+            "so that may omit it: use the CA's last list from before the expiry");
+    }
     print_origin(&origin);
     return EXIT_DONE;
 }

@@ -158,6 +158,25 @@ static bool take_last_value(struct sr_bytes *rest, const char *before, const cha
            sr_base64_decode((struct sr_bytes){rest->data + rest->size, end - rest->size}, out);
 }
 
+/* Whether @store has lists of the issuer of @author, but only from after that has expired. */
+static bool has_only_later_lists(X509_STORE *store, const X509 *author)
+{
+    STACK_OF(X509_OBJECT) *objects = X509_STORE_get0_objects(store);
+    bool has_later = false;
+    for (int i = 0; i < sk_X509_OBJECT_num(objects); i++) {
+        const X509_CRL *list = X509_OBJECT_get0_X509_CRL(sk_X509_OBJECT_value(objects, i));
+        if (list == NULL ||
+            X509_NAME_cmp(X509_CRL_get_issuer(list), X509_get_issuer_name(author)) != 0) {
+            continue;
+        }
+        if (ASN1_TIME_compare(X509_CRL_get0_lastUpdate(list), X509_get0_notAfter(author)) <= 0) {
+            return false;
+        }
+        has_later = true;
+    }
+    return has_later;
+}
+
 static int verify_signature(struct sr_bytes signed_bytes, struct sr_bytes der, X509_STORE *store,
                             struct report_origin *origin, struct sr_err *err)
 {
@@ -177,6 +196,7 @@ static int verify_signature(struct sr_bytes signed_bytes, struct sr_bytes der, X
     CMS_SignerInfo_get0_algs(sk_CMS_SignerInfo_value(CMS_get0_SignerInfos(signature), 0), NULL,
                              &author, NULL, NULL);
     describe_author(author, origin->author);
+    origin->has_only_later_lists = has_only_later_lists(store, author);
     return SR_OK;
 }
 
@@ -218,16 +238,22 @@ static bool is_on_any_list(X509_STORE *store, X509 *certificate)
     return false;
 }
 
-/* Runs for each certificate of the chain. The author's issuer must have a list, and those above it
- * need none. That cannot admit an untrusted chain, because the first verification has passed. */
-static int check_chain_member(int is_valid, X509_STORE_CTX *context)
+/* Runs for each certificate of the chain. */
+static int reject_listed(int is_valid, X509_STORE_CTX *context)
 {
     X509 *certificate = X509_STORE_CTX_get_current_cert(context);
     if (certificate != NULL && is_on_any_list(X509_STORE_CTX_get0_store(context), certificate)) {
         X509_STORE_CTX_set_error(context, X509_V_ERR_CERT_REVOKED);
         return 0;
     }
-    return is_valid || X509_STORE_CTX_get_error_depth(context) > 0;
+    return is_valid;
+}
+
+/* The author's issuer must have a list, and those above it need none. Since this ignores their
+ * errors, it does not show that the chain is trusted. */
+static int check_chain_member(int is_valid, X509_STORE_CTX *context)
+{
+    return reject_listed(is_valid || X509_STORE_CTX_get_error_depth(context) > 0, context);
 }
 
 /* Adds the complete lists in the file at @path to @store. OpenSSL's own loader would silently
@@ -263,14 +289,29 @@ static int load_lists(X509_STORE *store, const char *path, struct sr_err *err)
                                   "%s must have revocation lists, all in PEM or all in DER", path);
 }
 
-/* Verifies the signature again, with revocation lists and without any time. A list that matters is
- * later than the checkpoint, and may have expired too. The date of a revocation does not count,
- * because a thief of the key can reuse the checkpoint of an earlier report. */
-static int check_revocation(struct sr_bytes signed_bytes, struct sr_bytes der, const char *ca_path,
+/* Verifies the signature against the lists in @store, once with the chain that is trusted at the
+ * time of the checkpoint, and once without any time. OpenSSL's own checks need the second, because
+ * a list that matters is later than the checkpoint, and may have expired too. But that alone would
+ * let a forger add an expired certificate to the signature, which then replaces a revoked CA. */
+static int verify_with_lists(struct sr_bytes signed_bytes, struct sr_bytes der, X509_STORE *store,
+                             struct report_origin *origin, struct sr_err *err)
+{
+    X509_STORE_set_verify_cb(store, reject_listed);
+    SR_TRY(verify_signature(signed_bytes, der, store, origin, err));
+    /* Without PARTIAL_CHAIN, the chain continues to the root if the file of the CA has that. */
+    X509_VERIFY_PARAM_clear_flags(X509_STORE_get0_param(store),
+                                  X509_V_FLAG_PARTIAL_CHAIN | X509_V_FLAG_USE_CHECK_TIME);
+    (void)X509_STORE_set_flags(store, X509_V_FLAG_CRL_CHECK | X509_V_FLAG_CRL_CHECK_ALL |
+                                          X509_V_FLAG_NO_CHECK_TIME);
+    X509_STORE_set_verify_cb(store, check_chain_member);
+    return verify_signature(signed_bytes, der, store, origin, err);
+}
+
+/* @store has verified the signature already. The date of a revocation does not count, because a
+ * thief of the key can reuse the checkpoint of an earlier report. */
+static int check_revocation(struct sr_bytes signed_bytes, struct sr_bytes der, X509_STORE *store,
                             const char *crl_path, struct report_origin *origin, struct sr_err *err)
 {
-    SR_AUTO_PTR(X509_STORE_free) X509_STORE *store = X509_STORE_new();
-    SR_TRY(load_ca(store, ca_path, err));
     SR_TRY(load_lists(store, crl_path, err));
     time_t signed_at = origin->checkpoint.message != NULL
                            ? (time_t)(origin->checkpoint.message->time_ms / 1000)
@@ -279,12 +320,7 @@ static int check_revocation(struct sr_bytes signed_bytes, struct sr_bytes der, c
         return sr_err_set(err, SR_REJECTED, "a list in %s had expired before the report was made",
                           crl_path);
     }
-    /* Without PARTIAL_CHAIN, the chain continues to the root if the file of the CA has that. */
-    X509_VERIFY_PARAM_clear_flags(X509_STORE_get0_param(store), X509_V_FLAG_PARTIAL_CHAIN);
-    (void)X509_STORE_set_flags(store, X509_V_FLAG_CRL_CHECK | X509_V_FLAG_CRL_CHECK_ALL |
-                                          X509_V_FLAG_NO_CHECK_TIME);
-    X509_STORE_set_verify_cb(store, check_chain_member);
-    if (verify_signature(signed_bytes, der, store, origin, err) != SR_OK) {
+    if (verify_with_lists(signed_bytes, der, store, origin, err) != SR_OK) {
         err->status = SR_REJECTED;
         return SR_REJECTED;
     }
@@ -315,7 +351,7 @@ int report_verify(struct sr_bytes report, const char *ca_path, const char *crl_p
     }
     SR_TRY(verify_signature(signed_bytes, sr_buf_bytes(&signature), store, ret, err));
     return crl_path == NULL ? SR_OK
-                            : check_revocation(signed_bytes, sr_buf_bytes(&signature), ca_path,
+                            : check_revocation(signed_bytes, sr_buf_bytes(&signature), store,
                                                crl_path, ret, err);
 }
 

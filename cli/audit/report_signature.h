@@ -34,6 +34,9 @@ int report_sign(const struct report_signer *signer, struct sr_bytes checkpoint,
 struct report_origin {
     char author[REPORT_AUTHOR_CHARS];
     struct sr_audit_checkpoint checkpoint; /* its message is NULL if the report has none */
+    /* The revocation lists are from after the author's certificate has expired. A CA may drop such
+     * a certificate from its list (RFC 5280, section 3.3). */
+    bool has_only_later_lists;
 };
 
 /* Verifies that a client certificate of a CA in the file @ca_path has signed all of @report. Unless

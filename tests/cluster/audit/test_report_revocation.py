@@ -22,9 +22,9 @@ class Authority:
     def __init__(self, name, key):
         self.name, self.key = name, key
 
-    def certify(self, other, serial):
+    def certify(self, other, serial, expiry=NOW + 900 * DAY):
         builder = x509.CertificateBuilder(
-            self.name, other.name, other.key.public_key(), serial, NOW - 900 * DAY, NOW + 900 * DAY
+            self.name, other.name, other.key.public_key(), serial, NOW - 900 * DAY, expiry
         ).add_extension(x509.BasicConstraints(ca=True, path_length=None), critical=True)
         return builder.sign(self.key, hashes.SHA256()).public_bytes(PEM)
 
@@ -48,7 +48,8 @@ class SignedReport:
             serialization.load_pem_private_key(ca_key.read_bytes(), None),
         )
         self.cas = {"root": self.root.certify(self.root, 1), "issuer": self.root.certify(self.issuer, ISSUER_SERIAL)}
-        self.author_serial = x509.load_pem_x509_certificate(author.read_bytes()).serial_number
+        certificate = x509.load_pem_x509_certificate(author.read_bytes())
+        self.author_serial, self.author_expiry = certificate.serial_number, certificate.not_valid_after
         author.write_bytes(author.read_bytes() + self.cas["issuer"])
         cluster.nodes[0].audit = {"enabled": True}
         cluster.nodes[0].write_config()
@@ -58,12 +59,15 @@ class SignedReport:
         finally:
             cluster.close()
 
-    def error(self, trusted, lists, name="report"):
-        """Returns the message with which the report is rejected, or None."""
+    def verify(self, trusted, lists, name="report"):
         cas, crl = self.directory / "cas", self.directory / "crl"
         cas.write_bytes(b"".join(self.cas[name] for name in trusted.split()))
         crl.write_bytes(lists)
-        done = run("audit", "verify-report", self.directory / name, "--cacert", cas, "--crl", crl)
+        return run("audit", "verify-report", self.directory / name, "--cacert", cas, "--crl", crl)
+
+    def error(self, trusted, lists, name="report"):
+        """Returns the message with which the report is rejected, or None."""
+        done = self.verify(trusted, lists, name)
         return done.stderr if done.returncode != 0 else None
 
 
@@ -113,6 +117,27 @@ def der_children(element):
 def der(tag, *children):
     content = b"".join(children)
     return bytes([tag, 128 + 2]) + len(content).to_bytes(2, "big") + content
+
+
+def test_another_certificate_in_the_signature_does_not_hide_a_revoked_issuer(report):
+    """The decoy has the issuer's name and key, but it has expired, and no trusted CA has signed it."""
+    text, label, encoded = (report.directory / "report").read_text().rpartition("signature: ")
+    content_type, content = der_children(base64.b64decode(encoded))
+    *fields, certificates, signers = der_children(der_children(content)[0])
+    stranger = Authority(x509.Name.from_rfc4514_string("CN=Stranger"), ec.generate_private_key(ec.SECP256R1()))
+    decoy = x509.load_pem_x509_certificate(stranger.certify(report.issuer, 99, NOW - DAY)).public_bytes(DER)
+    certificates = der(0xA0, decoy, *der_children(certificates))
+    signature = der(0x30, content_type, der(0xA0, der(0x30, *fields, certificates, signers)))
+    (report.directory / "with-decoy").write_text(f"{text}{label}{base64.b64encode(signature).decode()}\n")
+    lists = report.issuer.list() + report.root.list(ISSUER_SERIAL)
+    assert "certificate revoked" in report.error("root", lists, "with-decoy")
+
+
+def test_a_list_from_after_the_expiry_of_the_author_gets_a_warning(report):
+    later = report.issuer.list(age=NOW - report.author_expiry - DAY)
+    for lists, has_warning in (later, True), (later + report.issuer.list(), False):
+        done = report.verify("root", lists)
+        assert done.returncode == 0 and ("may omit it" in done.stderr) == has_warning, done.stderr
 
 
 def test_only_the_lists_of_the_verifier_count(report):
