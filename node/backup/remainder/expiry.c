@@ -7,6 +7,10 @@
  * would appear to be of today, and only one backup of each day is kept. So the date is that of the
  * manifest, and the catalog remembers it (kept.c). A backup whose manifest cannot be read displaces
  * no other, and expires only once it would with any date.
+ *
+ * Any writer of the target can sign a manifest with an old sequence and any date. If those counted,
+ * they would displace the genuine backups, and end the renewal of their locks. So a manifest counts
+ * only if the catalog has its digest as inherited, or if such a manifest links to it.
  */
 #include <string.h>
 
@@ -44,31 +48,92 @@ static bool is_replaced(const struct sr_superseded *superseded, uint64_t sequenc
     return is_found;
 }
 
-/* Sets full->started_ms, unless the manifest is missing or invalid. Returns false if the target has
- * failed. */
-static bool read_date(struct sr_target *target, const struct sr_superseded *superseded,
-                      struct sr_retained *full)
+/* The reading of one cluster's manifests in a survey. */
+struct dating {
+    struct sr_target *target;
+    const Strongroom__BackupCatalog *catalog;
+    const struct sr_superseded *superseded;
+    struct sr_buf linked; /* the digests that the inherited manifests have named so far */
+    bool has_read_newest;
+    size_t failures;
+};
+
+static void dating_close(struct dating *dating)
 {
-    uint64_t cluster_id = superseded->entry.cluster_id;
+    sr_buf_close(&dating->linked);
+}
+
+static void add_link(struct dating *dating, ProtobufCBinaryData digest)
+{
+    if (digest.len == SR_SHA256_BYTES) {
+        sr_buf_append(&dating->linked, digest.data, digest.len);
+    }
+}
+
+/* A full backup names all others that existed when it was made. */
+static void add_links(struct dating *dating, const Strongroom__Manifest *body)
+{
+    if (body->previous != NULL) {
+        add_link(dating, body->previous->sha256);
+    }
+    for (size_t i = 0; i < body->n_kept; i++) {
+        add_link(dating, body->kept[i]->sha256);
+    }
+    for (size_t i = 0; i < body->n_renamed_sha256; i++) {
+        add_link(dating, body->renamed_sha256[i]);
+    }
+}
+
+static bool is_linked(const struct dating *dating, const uint8_t sha256[SR_SHA256_BYTES])
+{
+    bool is_found = false;
+    for (size_t at = 0; !is_found && at < dating->linked.size; at += SR_SHA256_BYTES) {
+        is_found = memcmp(dating->linked.data + at, sha256, SR_SHA256_BYTES) == 0;
+    }
+    return is_found;
+}
+
+/* Returns the date in the manifest of a full backup, or 0 if that is unreadable or does not count.
+ */
+static uint64_t read_date(struct dating *dating, uint64_t sequence, int64_t revision)
+{
+    uint64_t cluster_id = dating->superseded->entry.cluster_id;
     SR_AUTO_PTR(sr_free) uint8_t *data = NULL;
     SR_AUTO_PTR(sr_manifest_free) struct sr_manifest *manifest = NULL;
     struct sr_err ignored = {0};
     struct sr_object_parts parts = {.cluster_id = cluster_id,
                                     .kind = SR_ARCHIVE_FULL,
                                     .type = SR_OBJECT_MANIFEST,
-                                    .sequence = full->sequence,
-                                    .revision = full->revision,
-                                    .has_old_version = is_replaced(superseded, full->sequence)};
+                                    .sequence = sequence,
+                                    .revision = revision,
+                                    .has_old_version = is_replaced(dating->superseded, sequence)};
     char name[SR_OBJECT_NAME_BYTES_MAX];
     size_t size = 0;
     sr_object_name(cluster_id, parts.kind, parts.sequence, parts.revision, parts.type, name);
-    int status = sr_manifest_download(target, &parts, &data, &size, &ignored);
-    if (status == SR_OK &&
+    int status = sr_manifest_download(dating->target, &parts, &data, &size, &ignored);
+    dating->failures += status != SR_OK && status != SR_NOT_FOUND && status != SR_LIMIT;
+    if (status != SR_OK ||
         sr_manifest_open((struct sr_bytes){data, size}, &(struct sr_manifest_expect){.name = name},
-                         &manifest, &ignored) == SR_OK) {
-        full->started_ms = manifest->body->started_ms;
+                         &manifest, &ignored) != SR_OK) {
+        return 0;
     }
-    return status == SR_OK || status == SR_NOT_FOUND || status == SR_LIMIT;
+    struct sr_bytes digest = {manifest->sha256, SR_SHA256_BYTES};
+    if (sr_backup_remainder_of_digest(dating->catalog, digest) != SR_REMAINDER_UNREAD) {
+        add_links(dating, manifest->body);
+        return manifest->body->started_ms;
+    }
+    return is_linked(dating, manifest->sha256) ? manifest->body->started_ms : 0;
+}
+
+/* The links of the newest full backup are needed even if the catalog has its own date. */
+static void read_newest_once(struct dating *dating)
+{
+    const Strongroom__SupersededBackups *entry = &dating->superseded->entry;
+    if (!dating->has_read_newest && entry->n_newest > 0 &&
+        entry->newest[0]->kind == SR_ARCHIVE_FULL) {
+        (void)read_date(dating, entry->newest[0]->sequence, entry->newest[0]->revision);
+    }
+    dating->has_read_newest = true;
 }
 
 /* A failure does not fail the survey, for which erasures wait. The newest come first, because a
@@ -82,13 +147,15 @@ void sr_superseded_read_dates(const struct sr_survey_task *task,
     /* Nothing is deleted otherwise, and surveys are frequent while another cluster is running. */
     bool may_read = task->inputs.are_others_silent &&
                     sr_backup_remainder(catalog, &superseded->entry) == SR_REMAINDER_NONE;
-    size_t failures = 0;
+    SR_AUTO(dating_close)
+    struct dating dating = {.target = task->target, .catalog = catalog, .superseded = superseded};
     for (size_t i = superseded->full.size / sizeof(struct sr_retained); i-- > 0;) {
         struct sr_retained full;
         memcpy(&full, superseded->full.data + i * sizeof(full), sizeof(full));
         full.started_ms = known_date(kept, cluster_id, &full);
-        if (full.started_ms == 0 && may_read && failures < FAILURES_MAX) {
-            failures += !read_date(task->target, superseded, &full);
+        if (full.started_ms == 0 && may_read && dating.failures < FAILURES_MAX) {
+            read_newest_once(&dating);
+            full.started_ms = read_date(&dating, full.sequence, full.revision);
         }
         memcpy(superseded->full.data + i * sizeof(full), &full, sizeof(full));
     }

@@ -132,7 +132,7 @@ int sr_superseded_expire(const struct sr_survey_task *task,
 /* ---- expiry.c ---- */
 
 /* Dates the full backups of a listed cluster, from @catalog or else from their manifests. One whose
- * manifest cannot be read stays without a date. */
+ * manifest cannot be read, or may be forged, stays without a date. */
 void sr_superseded_read_dates(const struct sr_survey_task *task,
                               const Strongroom__BackupCatalog *catalog,
                               struct sr_superseded *superseded);

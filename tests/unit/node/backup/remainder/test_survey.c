@@ -190,6 +190,20 @@ static void copied_backups_keep_their_dates(void **state)
     expect(world, SR_REMAINDER_NONE, 3);
 }
 
+/* Any writer of the target can sign manifests. If the two in the middle counted, the first backup
+ * would no longer be among the last four. */
+static void forged_manifests_displace_no_backup(void **state)
+{
+    struct world *world = *state;
+    world->config.retention.last = 4;
+    inherit(world, plant_copy(world, 1, 2, 30 * DAY));
+    for (uint64_t sequence = 2; sequence <= 3; sequence++) {
+        (void)plant_copy(world, sequence, 3, 25 * DAY);
+    }
+    inherit(world, plant_copy(world, 4, 4, 20 * DAY));
+    expect(world, SR_REMAINDER_NONE, 4);
+}
+
 /* The first may be the only backup of its year, and its manifest may be put back next. */
 static void a_backup_without_a_date_expires_only_if_it_would_with_any(void **state)
 {
@@ -397,6 +411,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         TEST(inherited_backups_expire_and_the_newest_full_one_is_last),
         TEST(copied_backups_keep_their_dates),
+        TEST(forged_manifests_displace_no_backup),
         TEST(a_backup_without_a_date_expires_only_if_it_would_with_any),
         TEST(a_remainder_stays_until_its_records_are_inherited),
         TEST(a_later_backup_is_a_remainder_again),
