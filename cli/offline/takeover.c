@@ -317,24 +317,35 @@ static void add_if_space(struct takeover *takeover, uint64_t cluster_id)
     }
 }
 
-/* Without a subject pattern, the parent has no erasure state that would name it and its own
- * predecessors. Their disks have the records, so a later pattern must find them (decision 0506). */
-static void list_earlier_clusters(struct takeover *takeover, const struct takeover_parent *parent)
+static void list_predecessors(struct takeover *takeover, struct sr_store *store)
 {
-    if (parent->policy != NULL && parent->policy->erasure.subjects_count > 0) {
-        return;
-    }
-    add_if_space(takeover, parent->generation.cluster_id);
-    add_if_space(takeover, parent->generation.store_id);
-    if (parent->store == NULL) {
-        return;
-    }
-    SR_SHARED const Strongroom__Membership *membership = sr_store_membership(parent->store);
+    SR_SHARED const Strongroom__Membership *membership = sr_store_membership(store);
     for (size_t i = 0; i < membership->n_abandoned_clusters; i++) {
         add_if_space(takeover, membership->abandoned_clusters[i]);
     }
     for (size_t i = 0; membership->lineage != NULL && i < membership->lineage->n_promotions; i++) {
         add_if_space(takeover, membership->lineage->promotions[i]->from_cluster_id);
+    }
+}
+
+/* Lists the superseded clusters that the parent's erasure state does not name (decision 0506). */
+static void list_earlier_clusters(struct takeover *takeover, const struct takeover_parent *parent)
+{
+    /* The state of a promoted cluster still has the ID of the one that it was promoted from. */
+    add_if_space(takeover, parent->generation.cluster_id);
+    /* Without a subject pattern, there is no such state. The disks of all earlier clusters have the
+     * records, so a later pattern must find them. */
+    if (parent->policy != NULL && parent->policy->erasure.subjects_count > 0) {
+        return;
+    }
+    add_if_space(takeover, parent->generation.store_id);
+    if (parent->store != NULL) {
+        list_predecessors(takeover, parent->store);
+    }
+    /* A backup does not name a cluster that was abandoned before it had made one. The announced
+     * clusters come last, so that forged names displace no others. */
+    for (size_t i = 0; i < takeover->clusters.count; i++) {
+        add_if_space(takeover, takeover->clusters.list[i].generation.cluster_id);
     }
 }
 

@@ -113,7 +113,7 @@ struct takeover {
     /* That of the new cluster. The signed generation names its signing key, by which a later
      * takeover trusts its backups. */
     struct sr_backup_secret *backup_secret;
-    /* The clusters after the parent. Their disks have subject keys, so erasures wait for their
+    /* As in Membership. Their disks have records or subject keys, so erasures wait for their
      * wipe. */
     uint64_t abandoned_clusters[SR_ABANDONED_CLUSTERS_MAX];
     size_t abandoned_count;

@@ -66,7 +66,7 @@ struct sr_create_takeover {
     Strongroom__SignedGeneration *generation;
     /* The secret whose signing key the generation names. It is NULL if the generation is. */
     const struct sr_backup_secret *backup_secret;
-    /* Later clusters that this takeover gives up. Their disks still have subject keys. */
+    /* The clusters that this takeover gives up. Their disks still have subject keys. */
     uint64_t *abandoned_clusters;
     size_t abandoned_count;
     /* The highest revision that any source shows. The new cluster continues above it, even if the

@@ -52,9 +52,12 @@ static void add_abandoned_clusters(struct sr_erasure_builder *builder)
 {
     SR_SHARED const Strongroom__Membership *membership =
         sr_system_record_current(builder->store, SR_SYSTEM_MEMBERSHIP);
+    bool remembers_wipes = sr_apply_feature_level(builder->store) >= SR_LEVEL_FINAL_ERASURES;
     for (size_t i = 0; i < membership->n_abandoned_clusters; i++) {
         uint64_t id = membership->abandoned_clusters[i];
-        if (sr_erasure_copy(&builder->state, id) == NULL) {
+        /* The list has the parent too, whose wipe a successor's state may have recorded. */
+        if (remembers_wipes ? sr_former_cluster_is_unlisted(&builder->state, id)
+                            : sr_erasure_copy(&builder->state, id) == NULL) {
             (void)sr_key_copies_add(&builder->state, STRONGROOM__KEY_COPY__KIND__CLUSTER, id);
         }
     }

@@ -17,6 +17,7 @@
 #include "proto/backup.pb-c.h"
 #include "proto/cluster.pb-c.h"
 #include "proto/level.h"
+#include "proto/lineage.h"
 #include "storage/state/core/context.h"
 
 static bool is_enabled(struct sr_store *store)
@@ -34,7 +35,7 @@ static bool includes(const uint64_t *ids, size_t count, uint64_t id)
 }
 
 /* Every previous cluster has been listed, so that covers its wipe at feature level 1. The state's
- * own cluster is this one, or is listed when this one adopts the state. */
+ * own cluster is this one, or is listed by a promotion, or when this one adopts the state. */
 bool sr_former_cluster_is_unlisted(const Strongroom__ErasureState *state, uint64_t cluster_id)
 {
     return cluster_id != state->cluster_id && sr_erasure_copy(state, cluster_id) == NULL &&
@@ -42,10 +43,19 @@ bool sr_former_cluster_is_unlisted(const Strongroom__ErasureState *state, uint64
            !includes(state->previous_clusters, state->n_previous_clusters, cluster_id);
 }
 
+/* After a promotion, the ID for which the store was opened is that of a superseded cluster. */
+static uint64_t current_cluster_id(struct sr_store *store)
+{
+    SR_SHARED const Strongroom__Membership *membership =
+        sr_system_record_current(store, SR_SYSTEM_MEMBERSHIP);
+    const Strongroom__Promotion *last = sr_lineage_last(membership->lineage);
+    return last != NULL ? last->cluster_id : store->options.cluster_id;
+}
+
 /* Returns whether it has added an entry. */
 static bool add(struct sr_erasure_builder *builder, uint64_t cluster_id)
 {
-    if (cluster_id == 0 || cluster_id == builder->store->options.cluster_id ||
+    if (cluster_id == 0 || cluster_id == current_cluster_id(builder->store) ||
         !sr_former_cluster_is_unlisted(&builder->state, cluster_id)) {
         return false;
     }

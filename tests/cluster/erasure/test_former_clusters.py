@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """Tests that each superseded cluster becomes a former key holder once, even if no takeover could list it (decision 0506)."""
 
+import contextlib
 import json
 
 import pytest
@@ -11,6 +12,7 @@ from harness.backup.site import Site, unreachable
 from harness.backup.takeover import accept_losses, losses
 from harness.cluster import wait_for
 from harness.erasure.cluster import PATTERN, record_wipes
+from harness.failover import promote, step
 
 
 @pytest.fixture
@@ -62,6 +64,42 @@ def test_the_first_pattern_lists_all_earlier_clusters(site):
     new.start()
     new.apply_policy({"erasure.subjects": [PATTERN]})
     assert former_clusters(new) == sorted([first, second])
+
+
+def test_the_first_pattern_lists_a_cluster_that_was_abandoned_before_an_earlier_restore(site):
+    first = end_first(site)
+    abandoned = site.spare()
+    accept_all(site.restore_on(abandoned))
+    between = site.restored()
+    between.strongroom("backup", "create")  # so that the next restore starts from this cluster
+    second = end(between)
+    new = site.spare()
+    accept_all(site.restore_on(new))
+    new.start()
+    wait_inherited(new, second)  # the first survey would list it if the pattern came earlier
+    new.apply_policy({"erasure.subjects": [PATTERN]})
+    assert former_clusters(new) == sorted([first, abandoned.nodes[0].stored_cluster_id(), second])
+
+
+def test_the_parent_of_a_promotion_and_the_promoted_cluster_are_listed(tmp_path):
+    with contextlib.closing(Site(tmp_path, standbys=1, claim_timeout="1s")) as site:
+        cluster, (primary, standby) = site.cluster, site.nodes
+        site.run()
+        index = step(primary, "Status").applied_index
+        wait_for(lambda: step(standby, "Status").applied_index >= index, "the standby to catch up")
+        primary.kill()
+        promoted = promote(cluster)["cluster"]
+        cluster.nodes = [standby]
+        cluster.apply_policy({"erasure.subjects": [PATTERN]})
+        assert former_clusters(cluster) == [primary.stored_cluster_id()]
+
+        cluster.put("person/1/a", "record")
+        cluster.strongroom("backup", "create")
+        standby.kill()
+        new = site.spare()
+        accept_all(site.restore_on(new))
+        new.start()
+        assert promoted in former_clusters(new)
 
 
 def test_a_takeover_that_brings_the_first_pattern_lists_the_earlier_clusters(site):
