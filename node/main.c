@@ -171,7 +171,9 @@ static int exit_code(const char *what, const struct sr_err *err)
                "the others, and see docs/operations/diverged.md";
     } else if (err->status == SR_IO) {
         code = EXIT_DISK;
-        hint = "check the disk before restarting this node";
+        /* A directory that belongs to another user fails in the same way. */
+        hint = "check the disk before restarting this node; if permission was denied, run "
+               "strongroomd --check as the node's user";
     }
     if (hint == NULL) {
         sr_log(SR_LOG_FATAL, "node", what, "reason=\"%s\" exit_code=%d", err->text, code);

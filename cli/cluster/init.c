@@ -140,8 +140,9 @@ static void print_client_advice(const struct plan *plan)
             printf("# %s.key was made here: keep it from the other administrator.\n", name);
         }
     }
-    puts("# Keep the CA's key offline: its holder can act as a node, or as any client without a "
-         "bound key.");
+    printf("# %s can act as a node, or as any client without a bound key.\n",
+           plan->writes_requests ? "Whoever can get certificates from this CA"
+                                 : "Keep the CA's key offline: its holder");
 }
 
 /* Prints the signing requests, and returns their paths. NULL: @plan writes none. */
