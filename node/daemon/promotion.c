@@ -38,7 +38,7 @@
 #define DETACH_TIMEOUT_MS 10000
 #define POLL_MS           5
 /* For how long check_backups reuses the last read of the targets. That is usually long enough for
- * an operator to consent to the losses. After that, a Detach call waits for another read. */
+ * an operator to consent to the losses. After that, a call waits for another read. */
 #define BACKUP_READ_AGE_MS_MAX 60000
 
 /* ---- Signatures ---- */
@@ -237,20 +237,23 @@ int sr_node_read_backups(void *arg, uint64_t run_id, const char *actor, uint64_t
     return status;
 }
 
-/* Rejects a Detach call with SR_KEY if the backups no longer accept one of its certificates.
+/* Rejects a call with SR_KEY if the backups no longer accept one of its certificates.
  *
  * Standbys that were cut off can have missed the response to a theft: a revocation, a binding of
  * the name to a new key, or the removal of an administrator (decision 0514). The command checks
  * that too, but a thief need not use the command. No promotion is decided unless its source, the
  * first voter, has stored the proposal, so it is enough that the source checks. It has usually just
- * read the backups for the command. */
+ * read the backups for the command.
+ *
+ * The later calls are checked too if they have an approval. A caller could otherwise store the
+ * proposal without one, and then let a minority decide it with that of a removed administrator. */
 static int check_backups(struct sr_node *node, const struct sr_failover_call *call,
                          struct sr_err *err)
 {
     const Strongroom__Promotion *decision = call->request->decision;
     const Strongroom__Signature *approval = call->request->approval;
-    if (call->method != SR_FAILOVER_DETACH || decision == NULL || decision->n_voters == 0 ||
-        decision->voters[0] != node->dir.member_id) {
+    if ((call->method != SR_FAILOVER_DETACH && approval == NULL) || decision == NULL ||
+        decision->n_voters == 0 || decision->voters[0] != node->dir.member_id) {
         return SR_OK;
     }
     pthread_mutex_lock(&node->backup_read.mutex);

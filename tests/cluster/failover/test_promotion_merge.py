@@ -411,6 +411,19 @@ def test_the_source_rejects_the_approval_of_a_former_administrator(site):
     assert failover.step(standby, "Status").detached
 
 
+@pytest.mark.parametrize("site", [3], indirect=True)
+def test_a_former_administrator_cannot_approve_a_minority_after_the_proposal(site):
+    source = site.standbys[0]
+    miss_policy(site, {"cluster.administrators": ["app", "successor"]})
+    decision = failover.new_decision([source])
+    failover.call(source, "Detach", decision)  # a majority takes part, so this needs no approval
+    for method in "Decide", "Promote":
+        alone = {"statuses": [failover.step(source, "Status")], "allows_minority": True}
+        with pytest.raises(grpc.RpcError, match="not that of an administrator"):
+            failover.call(source, method, decision, approver="root", **alone)
+        failover.call(source, method, decision, approver="app", **alone)
+
+
 def test_a_loss_after_the_consent_is_reported(site):
     [standby] = site.standbys
     site.run()
