@@ -127,7 +127,7 @@ static json_t *losses_json(const struct promote_comparison *loss)
 
 int promote_dry_run(struct survey *survey, struct sr_failover_run *run, uint64_t timeout_ms)
 {
-    const sr_failover_status *source = sr_failover_source(run->region, &survey->result);
+    const sr_failover_status *source = sr_failover_source(run, &survey->result);
     char text[SR_ERR_TEXT_MAX];
     const char *obstacle = find_obstacle(survey->result, run, text);
     survey_warn_of_missing(survey, "");

@@ -159,15 +159,19 @@ static const Strongroom__Promotion *pending_promotion(const sr_failover_status *
                : NULL;
 }
 
-const sr_failover_status *sr_failover_source(const char *region,
+const sr_failover_status *sr_failover_source(const struct sr_failover_run *run,
                                              const struct sr_failover_survey *survey)
 {
-    struct view view = view_of(region, survey);
+    struct view view = view_of(run->region, survey);
     struct sr_statuses voters = in_region(&view, &view.acceptors);
     const Strongroom__Promotion *decided = sr_latest_accepted(&view.acceptors);
-    return decided != NULL    ? sr_statuses_find(&view.acceptors, decided->voters[0])
-           : voters.count > 0 ? sr_choose_source(&voters)
-                              : NULL;
+    if (decided != NULL) {
+        const sr_failover_status *source = sr_statuses_find(&view.acceptors, decided->voters[0]);
+        if (source != NULL || !run->replaces_source) {
+            return source;
+        }
+    }
+    return voters.count > 0 ? sr_choose_source(&voters) : NULL;
 }
 
 /* ---- Requests ---- */

@@ -100,9 +100,9 @@ struct sr_failover_step {
 struct sr_failover_step sr_failover_plan(struct sr_failover_run *run,
                                          const struct sr_failover_survey *survey,
                                          struct sr_arena *arena);
-/* Returns the member whose log a promotion of @region would continue, or NULL if that does not
- * respond. Pure. A dry run uses it to show what would be lost. */
-const sr_failover_status *sr_failover_source(const char *region,
+/* Returns the member whose log @run would continue, or NULL if that does not respond. Pure. A dry
+ * run uses it to show what would be lost. */
+const sr_failover_status *sr_failover_source(const struct sr_failover_run *run,
                                              const struct sr_failover_survey *survey);
 
 #endif

@@ -109,7 +109,10 @@ def test_the_writes_of_a_source_that_fails_during_the_promotion_are_a_loss(start
             failover.call(node, method, decision)
     s1.kill()
     options = ("--new-source",) if is_decided else ()
+    plan = failover.promote(cluster, "--dry-run", *options, nodes=[s2])
     rejected = promote(cluster, s2, *options)
+    assert plan["obstacle"] == "its losses need your consent"
+    assert losses(rejected) == [loss["text"] for loss in plan["losses"]]
     digest = digest_of(rejected, LATER_WRITES)
     assert losses(rejected)[0].endswith(f"entry {decision.last_index}")
     done = promote(cluster, s2, *options, "--accept", digest)
