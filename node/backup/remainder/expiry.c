@@ -10,7 +10,8 @@
  *
  * Any writer of the target can sign a manifest with an old sequence and any date. If those counted,
  * they would displace the genuine backups, and end the renewal of their locks. So a manifest counts
- * only if the catalog has its digest as inherited, or if such a manifest links to it.
+ * only if a takeover has trusted it, or if such a manifest links to it. A discard inherits a digest
+ * too, but that is also how an operator gets rid of a forged remainder.
  */
 #include <string.h>
 
@@ -18,6 +19,7 @@
 #include "base/clock.h"
 #include "base/duration.h"
 #include "node/backup/remainder/survey.h"
+#include "proto/message.h"
 #include "storage/backup/restore/original.h"
 #include "storage/state/backup/protection.h"
 
@@ -93,6 +95,27 @@ static bool is_linked(const struct dating *dating, const uint8_t sha256[SR_SHA25
     return is_found;
 }
 
+/* Whether the manifest with @sha256 counts without a link. If no takeover has trusted any backup of
+ * its cluster, every inherited one must do, or none would have a date. That is so for a cluster
+ * that was discarded as a whole, and for all that were inherited at feature level 1. */
+static bool is_vouched_for(const struct dating *dating, const uint8_t sha256[SR_SHA256_BYTES])
+{
+    struct sr_bytes digest = {sha256, SR_SHA256_BYTES};
+    bool is_inherited = false;
+    bool has_trusted = false;
+    for (size_t i = 0; i < dating->catalog->n_inherited; i++) {
+        const Strongroom__InheritedBackup *backup = dating->catalog->inherited[i];
+        bool is_same = sr_bytes_equal(sr_bytes_from(backup->manifest_sha256), digest);
+        if (is_same && backup->is_trusted) {
+            return true;
+        }
+        is_inherited |= is_same;
+        has_trusted |=
+            backup->is_trusted && backup->cluster_id == dating->superseded->entry.cluster_id;
+    }
+    return is_inherited && !has_trusted;
+}
+
 /* Returns the date in the manifest of a full backup, or 0 if that is unreadable or does not count.
  */
 static uint64_t read_date(struct dating *dating, uint64_t sequence, int64_t revision)
@@ -117,8 +140,7 @@ static uint64_t read_date(struct dating *dating, uint64_t sequence, int64_t revi
                          &manifest, &ignored) != SR_OK) {
         return 0;
     }
-    struct sr_bytes digest = {manifest->sha256, SR_SHA256_BYTES};
-    if (sr_backup_remainder_of_digest(dating->catalog, digest) != SR_REMAINDER_UNREAD) {
+    if (is_vouched_for(dating, manifest->sha256)) {
         add_links(dating, manifest->body);
         return manifest->body->started_ms;
     }

@@ -1,12 +1,18 @@
 # SPDX-License-Identifier: Apache-2.0
 """Tests the backups that a restored cluster has inherited, which are the store's long-term archive."""
 
+import hashlib
 import os
+import struct
 import time
+import zlib
 
 import pytest
+from cryptography.hazmat.primitives.asymmetric.ed25519 import Ed25519PrivateKey
+from cryptography.hazmat.primitives.serialization import Encoding, PublicFormat
 
-from harness.backup.remainders import superseded, wait_inherited
+from harness import messages
+from harness.backup.remainders import UNREAD, discard, superseded, wait_inherited
 from harness.backup.site import Site
 from harness.cluster import wait_for
 from harness.command import cli_json
@@ -99,6 +105,42 @@ def test_the_time_of_an_object_does_not_expire_an_inherited_backup(site):
 
     wait_for(has_expired, "the second backup to expire")
     assert first.exists()
+
+
+def forge(site, genuine, sequence, links):
+    """Adds a full backup like the one with the manifest `genuine`, as any writer of the target can. Returns a link to it."""
+    manifest = messages.Manifest.FromString(messages.SignedDocument.FromString(genuine.read_bytes()[16:]).payload)
+    path = genuine.with_name(f"{sequence:010d}-{manifest.until_revision}.sra")
+    manifest.sequence, manifest.object = sequence, str(path.relative_to(site.target))
+    if links:
+        manifest.kept.extend(links[:-1])
+        manifest.previous.CopyFrom(links[-1])
+    key, payload = Ed25519PrivateKey.generate(), manifest.SerializeToString()
+    signed = messages.SignedDocument(
+        payload=payload,
+        signature=key.sign(b"strongroom manifest 1\0" + payload),
+        public_key=key.public_key().public_bytes(Encoding.Raw, PublicFormat.Raw),
+    ).SerializeToString()
+    header = b"SRSIGNED" + struct.pack(">I", len(signed))
+    file = header + struct.pack(">I", zlib.crc32(header)) + signed
+    path.write_bytes(b"forged")
+    path.with_suffix(".srm").write_bytes(file)
+    return messages.ManifestLink(sequence=sequence, sha256=hashlib.sha256(file).digest())
+
+
+def test_a_discarded_forgery_displaces_no_inherited_backup(site):
+    """Decision 0505. After three backups of the new cluster, only the first of the two inherited ones has expired."""
+    site.first.backup["retention"] = {"last": 4, "daily": 0, "monthly": 0, "yearly": 0, "incremental_days": 0}
+    new, old = inherit(site)
+    first, second = sorted((site.target / old / "full").glob("*.srm"))
+    links = []
+    for sequence in range(100, 105):
+        links.append(forge(site, first, sequence, links))
+    new.strongroom("backup", "create")  # which makes a survey due
+    discard(new, old, UNREAD)
+    new.strongroom("backup", "create")
+    wait_for(lambda: not first.exists(), "the first backup to expire")
+    assert second.exists()
 
 
 def test_the_expiry_under_another_name_of_the_target_is_no_loss(site):
