@@ -71,8 +71,12 @@ static void inherit(struct sr_erasure_builder *builder)
      * of those clusters may still exist. */
     state->n_previous_clusters += state->n_previous_clusters < SR_PREVIOUS_CLUSTERS_MAX;
     builder->previous[state->n_previous_clusters - 1] = state->cluster_id;
-    /* That cluster may have added members and targets after it stored this state. */
-    (void)sr_key_copies_add(state, STRONGROOM__KEY_COPY__KIND__CLUSTER, state->cluster_id);
+    /* That cluster may have added members and targets after it stored this state. A promotion may
+     * have listed it already, and a recorded wipe removes only one entry. */
+    if (sr_apply_feature_level(builder->store) < SR_LEVEL_FINAL_ERASURES ||
+        sr_erasure_copy(state, state->cluster_id) == NULL) {
+        (void)sr_key_copies_add(state, STRONGROOM__KEY_COPY__KIND__CLUSTER, state->cluster_id);
+    }
     add_abandoned_clusters(builder);
     /* The old cluster's backups may have any subject up to here, so sweeps keep those rows while
      * such backups may exist. */

@@ -99,7 +99,7 @@ def test_the_parent_of_a_promotion_and_the_promoted_cluster_are_listed(tmp_path)
         new = site.spare()
         accept_all(site.restore_on(new))
         new.start()
-        assert promoted in former_clusters(new)
+        assert former_clusters(new) == sorted([primary.stored_cluster_id(), promoted])
 
 
 def test_a_takeover_that_brings_the_first_pattern_lists_the_earlier_clusters(site):
