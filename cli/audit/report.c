@@ -99,10 +99,12 @@ static int run_report(struct command_context *ctx)
 static void print_origin(const struct report_origin *origin)
 {
     const struct sr_audit_checkpoint *checkpoint = &origin->checkpoint;
+    const char *mark = origin->is_rehearsal ? "rehearsal: this cluster is not production\n" : "";
     if (checkpoint->message == NULL) {
-        output_result(json_pack("{ss}", "author", origin->author),
-                      "unchanged since it was signed by %s\nit has no audit checkpoint\n",
-                      origin->author);
+        output_result(
+            json_pack("{ss sb}", "author", origin->author, "rehearsal", origin->is_rehearsal),
+            "unchanged since it was signed by %s\nit has no audit checkpoint\n%s", origin->author,
+            mark);
         return;
     }
     char time[SR_RFC3339_CHARS];
@@ -111,15 +113,13 @@ static void print_origin(const struct report_origin *origin)
     (void)sr_rfc3339_text(checkpoint->message->time_ms, time);
     (void)sr_audit_link_text(&checkpoint->head, head);
     sr_fingerprint(checkpoint->signer, signer);
-    output_result(
-        json_pack("{ss so ss ss ss sb}", "author", origin->author, "cluster",
-                  sr_json_id(checkpoint->message->cluster_id), "time", time, "head", head,
-                  "signed_by", signer, "rehearsal", checkpoint->message->rehearsal),
-        "unchanged since it was signed by %s\n"
-        "checkpoint of cluster %016" PRIx64 " at %s, signed by %s\n"
-        "%shead: %s\n",
-        origin->author, checkpoint->message->cluster_id, time, signer,
-        checkpoint->message->rehearsal ? "rehearsal: this cluster is not production\n" : "", head);
+    output_result(json_pack("{ss so ss ss ss sb}", "author", origin->author, "cluster",
+                            sr_json_id(checkpoint->message->cluster_id), "time", time, "head", head,
+                            "signed_by", signer, "rehearsal", origin->is_rehearsal),
+                  "unchanged since it was signed by %s\n"
+                  "checkpoint of cluster %016" PRIx64 " at %s, signed by %s\n"
+                  "%shead: %s\n",
+                  origin->author, checkpoint->message->cluster_id, time, signer, mark, head);
 }
 
 static int run_verify_report(struct command_context *ctx)

@@ -34,15 +34,31 @@ struct trailer {
     const char *before_checkpoint;
     const char *before_signature;
     const char *suffix;
+    const char *header_end; /* what follows it can have the text of users */
+    const char *rehearsal;  /* the mark of one in the header */
 };
 
 /* The first byte selects the trailer, so that choice is signed too. */
 static const struct trailer *trailer_of(struct sr_bytes report)
 {
-    static const struct trailer json = {"}\n", ",\"checkpoint\":\"", "\",\"signature\":\"",
-                                        "\"}\n"};
-    static const struct trailer html = {"", "<!--\ncheckpoint: ", "\nsignature: ", "\n-->\n"};
-    static const struct trailer text = {"", "\ncheckpoint: ", "\nsignature: ", "\n"};
+    static const struct trailer json = {.replaces = "}\n",
+                                        .before_checkpoint = ",\"checkpoint\":\"",
+                                        .before_signature = "\",\"signature\":\"",
+                                        .suffix = "\"}\n",
+                                        .header_end = "\"sections\":[",
+                                        .rehearsal = ",\"rehearsal\":\""};
+    static const struct trailer html = {.replaces = "",
+                                        .before_checkpoint = "<!--\ncheckpoint: ",
+                                        .before_signature = "\nsignature: ",
+                                        .suffix = "\n-->\n",
+                                        .header_end = "</dl>",
+                                        .rehearsal = "<dd>this cluster is not production"};
+    static const struct trailer text = {.replaces = "",
+                                        .before_checkpoint = "\ncheckpoint: ",
+                                        .before_signature = "\nsignature: ",
+                                        .suffix = "\n",
+                                        .header_end = "\n\n",
+                                        .rehearsal = "\nrehearsal: "};
     uint8_t first = report.size > 0 ? report.data[0] : 0;
     return first == '{' ? &json : first == '<' ? &html : &text;
 }
@@ -156,6 +172,14 @@ static bool take_last_value(struct sr_bytes *rest, const char *before, const cha
     }
     return rest->size > 0 &&
            sr_base64_decode((struct sr_bytes){rest->data + rest->size, end - rest->size}, out);
+}
+
+static bool has_rehearsal_mark(struct sr_bytes body, const struct trailer *trailer)
+{
+    const uint8_t *end =
+        memmem(body.data, body.size, trailer->header_end, strlen(trailer->header_end));
+    return end != NULL && memmem(body.data, (size_t)(end - body.data), trailer->rehearsal,
+                                 strlen(trailer->rehearsal)) != NULL;
 }
 
 /* Whether @store has lists of the issuer of @author, but only from after that has expired. */
@@ -350,6 +374,8 @@ int report_verify(struct sr_bytes report, const char *ca_path, const char *crl_p
                                    (time_t)(ret->checkpoint.message->time_ms / 1000));
     }
     SR_TRY(verify_signature(signed_bytes, sr_buf_bytes(&signature), store, ret, err));
+    ret->is_rehearsal = has_rehearsal_mark(body, trailer) ||
+                        (ret->checkpoint.message != NULL && ret->checkpoint.message->rehearsal);
     return crl_path == NULL ? SR_OK
                             : check_revocation(signed_bytes, sr_buf_bytes(&signature), store,
                                                crl_path, ret, err);

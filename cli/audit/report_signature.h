@@ -37,6 +37,7 @@ struct report_origin {
     /* The revocation lists are from after the author's certificate has expired. A CA may drop such
      * a certificate from its list (RFC 5280, section 3.3). */
     bool has_only_later_lists;
+    bool is_rehearsal; /* the checkpoint or the header of the report has that mark */
 };
 
 /* Verifies that a client certificate of a CA in the file @ca_path has signed all of @report. Unless

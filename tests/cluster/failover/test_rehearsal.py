@@ -1,6 +1,8 @@
 # SPDX-License-Identifier: Apache-2.0
 """Tests promotions beside a running primary region that shares only the backup target (decisions 0137 and 0200)."""
 
+import contextlib
+import itertools
 import json
 import shutil
 
@@ -12,6 +14,7 @@ from harness.backup.disasters import undo_takeover
 from harness.backup.recover import RecoverySource, recover
 from harness.backup.remainders import discard, wait_inherited
 from harness.backup.restore import BackedUpCluster, listing, time_between_writes
+from harness.backup.site import Site
 from harness.backup.takeover import SERVED_SINCE, accept_losses, losses, wait_announced
 from harness.cluster import WAIT_TIMEOUT_S, free_port, wait_for
 from harness.erasure.cluster import PATTERN, erase, put, record_wipes, records, restore_new_cluster, wait_complete
@@ -159,6 +162,18 @@ def test_the_evidence_of_a_rehearsal_does_not_pass_for_that_of_production(deploy
     path.write_text(printed(standby, "erase", "certificate", "person/2/", "--json"))
     signer = json.loads(path.read_text())["signed_by"]
     assert "is a rehearsal" in cluster.strongroom("erase", "verify", path, "--signed-by", signer).stdout
+
+
+def test_the_report_of_a_rehearsal_has_its_mark_without_an_audit_log(tmp_path):
+    with contextlib.closing(Site(tmp_path, claim_timeout="1s")) as site:
+        site.run()
+        rehearsal, path = site.spare(), tmp_path / "report"
+        assert site.restore_on(rehearsal, "--rehearsal").returncode == 0
+        rehearsal.start()
+        for cluster, options in itertools.product([site.cluster, rehearsal], [[], ["--json"], ["--html"]]):
+            path.write_text(cluster.strongroom("audit", "report", *options, check=False).stdout)
+            verified = cluster.strongroom("audit", "verify-report", path, "--cacert", cluster.pki.path("ca.crt")).stdout
+            assert "no audit checkpoint" in verified and ("\nrehearsal: " in verified) == (cluster is rehearsal)
 
 
 def test_a_promotion_is_undone_by_an_audited_recovery(deployment):
