@@ -141,7 +141,7 @@ static void print_client_advice(const struct plan *plan)
         }
     }
     printf("# %s can act as a node, or as any client without a bound key.\n",
-           plan->writes_requests ? "Whoever can get certificates from this CA"
+           plan->writes_requests ? "Anyone who can get certificates from this CA"
                                  : "Keep the CA's key offline: its holder");
 }
 
