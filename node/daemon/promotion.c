@@ -237,23 +237,31 @@ int sr_node_read_backups(void *arg, uint64_t run_id, const char *actor, uint64_t
     return status;
 }
 
+/* No promotion is decided unless its source, the first voter, has stored the proposal. So only the
+ * source checks a proposal, and it has usually just read the backups for the command. If the others
+ * did too, a slow target would make them miss the time in which they can become voters.
+ *
+ * An approval can be added to a later call or to a cancellation, which the source need not see.
+ * Every standby therefore checks those. */
+static bool needs_backups(const struct sr_node *node, const struct sr_failover_call *call)
+{
+    const Strongroom__Promotion *decision = call->request->decision;
+    if (call->method == SR_FAILOVER_DETACH && decision != NULL) {
+        return decision->n_voters > 0 && decision->voters[0] == node->dir.member_id;
+    }
+    return call->request->approval != NULL;
+}
+
 /* Rejects a call with SR_KEY if the backups no longer accept one of its certificates.
  *
  * Standbys that were cut off can have missed the response to a theft: a revocation, a binding of
  * the name to a new key, or the removal of an administrator (decision 0514). The command checks
- * that too, but a thief need not use the command. No promotion is decided unless its source, the
- * first voter, has stored the proposal, so it is enough that the source checks. It has usually just
- * read the backups for the command.
- *
- * The later calls are checked too if they have an approval. A caller could otherwise store the
- * proposal without one, and then let a minority decide it with that of a removed administrator. */
+ * that too, but a thief need not use the command. */
 static int check_backups(struct sr_node *node, const struct sr_failover_call *call,
                          struct sr_err *err)
 {
-    const Strongroom__Promotion *decision = call->request->decision;
     const Strongroom__Signature *approval = call->request->approval;
-    if ((call->method != SR_FAILOVER_DETACH && approval == NULL) || decision == NULL ||
-        decision->n_voters == 0 || decision->voters[0] != node->dir.member_id) {
+    if (!needs_backups(node, call)) {
         return SR_OK;
     }
     pthread_mutex_lock(&node->backup_read.mutex);

@@ -424,6 +424,26 @@ def test_a_former_administrator_cannot_approve_a_minority_after_the_proposal(sit
         failover.call(source, method, decision, approver="app", **alone)
 
 
+@pytest.mark.parametrize("site", [4], indirect=True)
+def test_a_former_administrator_cannot_approve_at_another_standby_or_cancel(site):
+    miss_policy(site, {"cluster.administrators": ["app", "successor"]})
+    pair = sorted(site.standbys[:2], key=lambda node: -failover.step(node, "Status").last_index)
+    decision = failover.new_decision(pair)
+    for node in pair:
+        failover.call(node, "Detach", decision)
+    for node in site.standbys[2:]:
+        node.kill()
+    half = {"statuses": [failover.step(node, "Status") for node in pair], "allows_minority": True}
+    with pytest.raises(grpc.RpcError, match="not that of an administrator"):
+        failover.call(pair[1], "Decide", decision, approver="root", **half)
+
+    for node in pair:
+        failover.call(node, "Decide", decision, approver="app", **half)
+    done = promote(site, "--cancel", "--i-know-they-are-gone", *failover.second_certificate(site.cluster, "root"))
+    assert done.returncode != 0 and "not that of an administrator" in done.stderr
+    assert all(failover.step(node, "Status").detached for node in pair)
+
+
 def test_a_loss_after_the_consent_is_reported(site):
     [standby] = site.standbys
     site.run()
