@@ -42,6 +42,21 @@ def measure_process(machine):
     }
 
 
+def count_while_idle(life):
+    """Returns the counters of requests and of listed entries for IDLE_S, right after a tested backup.
+
+    After a takeover, that backup makes each voter survey the objects of the superseded clusters once. They are listed by
+    cluster, and so count as "other". That is no idle work, so the measurement is repeated, but only once: surveys that
+    keep running must still show.
+    """
+    time.sleep(IDLE_S)
+    requests, listed = life.storage.take_counts()
+    if listed["other"] == 0:
+        return requests, listed
+    time.sleep(IDLE_S)
+    return life.storage.take_counts()
+
+
 def measure(life):
     """The application must be paused."""
     row = collections.Counter()
@@ -52,8 +67,7 @@ def measure(life):
     requests, _ = life.storage.take_counts()
     # The requests for other folders depend on how long the backup and the last season have taken.
     row["requests of a backup"] = requests["full"]
-    time.sleep(IDLE_S)
-    requests, listed = life.storage.take_counts()
+    requests, listed = count_while_idle(life)
     for kind, counts in ("requests", requests), ("listed", listed):
         for folder, count in counts.items():
             row[f"{kind} while idle: {folder}"] = round(count / len(life.machines))
