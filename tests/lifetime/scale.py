@@ -18,6 +18,9 @@ SIZE_DIVISOR = 32
 DISK_BYTES = 4096 * MIB // SIZE_DIVISOR
 
 NODE = {
+    # Below 1 GiB, a node returns large freed buffers to the system (node/daemon/memory.c). Otherwise the memory that
+    # growth.py measures would keep the peak of fill-disks until the next restart.
+    "memory_limit_bytes": 24576 * MIB // SIZE_DIVISOR,
     "storage.disk_reserve_bytes": 256 * MIB // SIZE_DIVISOR,
     "raft.log_retention_bytes": 1024 * MIB // SIZE_DIVISOR,
     "unstable.log_segment_bytes": MIB,  # a smaller segment would be left partly empty by large values
