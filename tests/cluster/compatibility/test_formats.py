@@ -95,11 +95,23 @@ def assert_records(cluster):
     password = {"STRONGROOM_USER": "nurse", "STRONGROOM_PASSWORD": "Fixture-password-1"}
     assert run(cluster, "get", "person/4711/allergy", client="app", env=password).stdout == "penicillin"
     assert "permission denied" in run(cluster, "get", "compressed", client="nurse", check=False).stderr
+    if (cluster.dir / "erasure.json").exists():  # since 0.10.0
+        assert_feature_level_2(cluster)
+
+
+def assert_feature_level_2(cluster):
+    assert run(cluster, "find", "names", "AMES", "--keys-only").stdout.split() == ["person/4716/Name"]
+    assert lines(cluster, "history", "person/4716/Name")[0]["origin"]["author"] == "bird"
+    path = cluster.dir / "erasure.json"
+    filed = json.loads(path.read_text())
+    run(cluster, "erase", "verify", path, "--signed-by", filed["signed_by"])
+    assert lines(cluster, "erase", "certificate", "person/4712/")[0]["record"] == filed["record"]
 
 
 def test_the_data_directory(released):
     assert any(released.dir.glob("backups/audit/*/*.srl"))
-    assert len(list(released.dir.glob("backups/generations/*"))) == 3  # the first cluster, a restore, and a promotion
+    announcements = [path for path in released.dir.glob("backups/generations/*") if path.suffix != ".mirror"]
+    assert len(announcements) == 3  # the first cluster, a restore, and a promotion
     run(released, "node", "check", "--config", released.nodes[0].config_path)
     released.start()
     assert_records(released)
