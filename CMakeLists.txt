@@ -1,4 +1,5 @@
-cmake_minimum_required(VERSION 3.25)
+# This uses the policies of CMake 4.4, but the packages are built with that of Debian 12 (decision 0516).
+cmake_minimum_required(VERSION 3.25...4.4)
 project(strongroom VERSION 0.10.0 LANGUAGES C)
 
 set(STRONGROOM_SANITIZE "" CACHE STRING "sanitizers, as -fsanitize= takes them")
@@ -16,7 +17,7 @@ if(NOT CMAKE_BUILD_TYPE AND NOT CMAKE_CONFIGURATION_TYPES)
     set(CMAKE_BUILD_TYPE RelWithDebInfo CACHE STRING "the build type" FORCE)
 endif()
 
-set(CMAKE_C_STANDARD 11)
+set(CMAKE_C_STANDARD 23)
 set(CMAKE_C_STANDARD_REQUIRED ON)
 set(CMAKE_C_EXTENSIONS ON)
 set(CMAKE_POSITION_INDEPENDENT_CODE ON)

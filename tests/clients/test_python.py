@@ -18,17 +18,18 @@ import pytest
 from harness.cluster import BUILD, LONG_TIMEOUT_S, ROOT, STRONGROOM
 from harness.dev_node import run
 from harness.etcd import Etcd
-from harness.external import conda
+from harness.external import conda, pypi
 from harness.library import python
 from harness.runbook import blocks_of
 
 
-def run_tests(directory, tests, **env):
+def run_tests(directory, tests, interpreter=None, packages=(), **env):
+    """packages are further directories for PYTHONPATH."""
     build = pathlib.Path(os.environ.get("STRONGROOM_LIBRARY_BUILD", BUILD)).resolve()
     env = {
         **os.environ,
         **env,
-        "PYTHONPATH": python.package(build),
+        "PYTHONPATH": ":".join(map(str, [python.package(build), *packages])),
         "STRONGROOM_COMMAND": STRONGROOM,
         "TMPDIR": directory,
         "PYTEST_DISABLE_PLUGIN_AUTOLOAD": "1",
@@ -39,7 +40,7 @@ def run_tests(directory, tests, **env):
     }
     subprocess.run(
         [
-            python.interpreter(build, directory),
+            interpreter or python.interpreter(build, directory),
             "-B",
             "-X",
             "dev",
@@ -214,9 +215,11 @@ print(sys._is_gil_enabled())
 """
 
 
-def test_the_same_extension_serves_a_later_python():
-    later = conda.install("python=3.13", "python")
-    run(STRONGROOM, "dev", "--", later, "-c", THREADS, env={"PYTHONPATH": python.package()})
+def test_the_same_extension_serves_the_latest_python(tmp_path):
+    """The other tests use Debian's Python, whose pytest is too old for this one."""
+    version = (ROOT / ".python-version").read_text().strip()
+    runner = pypi.install("pytest==9.2.0", "iniconfig==2.3.1", "packaging==26.4", "pluggy==1.7.0", "Pygments==3.0.0")
+    run_tests(tmp_path, "", interpreter=conda.install(f"python={version}", "python"), packages=[runner])
 
 
 def test_a_free_threaded_python_keeps_the_gil_off(tmp_path):

@@ -30,8 +30,17 @@ def install(target, **env):
     )
 
 
+def cmake_variable(build, name):
+    return re.search(rf"^{name}:\w+=(.*)", (build / "CMakeCache.txt").read_text(), re.M)[1]
+
+
+def compiler(build):
+    """The tests' PATH has only the system's compiler, whose sanitizer runtimes can be older than the library needs."""
+    return cmake_variable(build, "CMAKE_C_COMPILER")
+
+
 def sanitizer_options(build):
-    names = re.search(r"^STRONGROOM_SANITIZE:\w+=(.*)", (build / "CMakeCache.txt").read_text(), re.M)[1]
+    names = cmake_variable(build, "STRONGROOM_SANITIZE")
     return [f"-fsanitize={names}", "-fno-sanitize-recover=all"] if names else []
 
 
@@ -40,7 +49,7 @@ def interpreter(build, directory):
     if not sanitizer_options(build):
         return sys.executable
     run(
-        "cc",
+        compiler(build),
         *sanitizer_options(build),
         "-xc",
         "-",
@@ -73,6 +82,7 @@ def package(build=BUILD):
             install(
                 target,
                 STRONGROOM_STATIC_LIBRARY=library,
+                CC=compiler(build),
                 CFLAGS=" ".join(["-Wall", "-Wextra", "-Werror", *sanitizer_options(build)]),
             )
     return target
