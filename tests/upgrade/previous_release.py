@@ -17,7 +17,7 @@ from harness.runner.job import ROOT
 from upgrade.version import PREVIOUS, previous_commit
 
 SCRIPT = """git -C "$0" archive "$1" | tar -x
-            cmake --preset release -DBUILD_TESTING=OFF
+            cmake --preset release -DBUILD_TESTING=OFF -DCMAKE_PROJECT_INCLUDE="$0/base/zero_initialization.cmake"
             cmake --build build/release --target strongroomd strongroom strongroom_shared"""
 
 
