@@ -53,7 +53,7 @@ jobs:
       - uses: actions/setup-go@v6
         if: env.NEEDS_TOOLCHAINS == 'true'
         with:
-          go-version: "1.26"
+          go-version: "1.27"
           cache: false
 
       - uses: actions/setup-node@v5

@@ -73,7 +73,7 @@ def install(package, version):
 
 
 def gofmt(toolchain):
-    """Returns the gofmt of a toolchain, such as go1.26.8. Skips the test if Go cannot download that."""
+    """Returns the gofmt of a toolchain, such as go1.27.5. Skips the test if Go cannot download that."""
 
     def fill(directory):
         output = download("gofmt", "go", "env", "GOVERSION", "GOROOT", cwd=directory, env={"GOTOOLCHAIN": toolchain})

@@ -1,7 +1,7 @@
 // The sync engine of Argo CD 3.2. It imports k8s.io/kubernetes, whose modules need the replacements below.
 module strongroom/tests/peers/argo
 
-go 1.26.0
+go 1.27.0
 
 require (
 	github.com/argoproj/gitops-engine v0.7.1-0.20250908182407-97ad5b59a627

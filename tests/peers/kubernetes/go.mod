@@ -2,7 +2,7 @@
 //   go get -t k8s.io/apiserver/pkg/storage/etcd3@VERSION
 module strongroom/tests/peers/kubernetes
 
-go 1.26.0
+go 1.27.0
 
 replace go.etcd.io/etcd/server/v3 => ./server
 
