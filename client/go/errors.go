@@ -91,7 +91,7 @@ func failureOf(err error) failure {
 		}
 	}
 	if known, ok := findEtcdError(err); ok {
-		return failure{ErrorInfo: ErrorInfo{Reason: known.reason, Outcome: known.outcome}, isTransient: known.isTransient}
+		return failure{Reason: known.reason, Outcome: known.outcome, isTransient: known.isTransient}
 	}
 	return failure{}
 }
