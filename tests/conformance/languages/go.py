@@ -8,6 +8,7 @@ from harness.cluster import ROOT
 from harness.external.go import QUICKLY
 
 POSTGRES_DRIVER = "pgx"
+PGX_VERSION = "v5.14.1"
 MODULE, SOURCE = ROOT / "client" / "go", DRIVERS / "go"
 
 
@@ -42,7 +43,7 @@ def postgres_load():
             SOURCE / "load.go",
         ):  # for the same toolchain
             shutil.copy(path, directory)
-        fetch(tool("go"), "get", "github.com/jackc/pgx/v5@v5.7.5", cwd=directory)
+        fetch(tool("go"), "get", f"github.com/jackc/pgx/v5@{PGX_VERSION}", cwd=directory)
         run(tool("go"), "build", "-buildvcs=false", "-o", "postgres", "postgres.go", "load.go", cwd=directory)
 
-    return Program([built("pgx", [SOURCE], build) / "postgres"])
+    return Program([built(f"pgx-{PGX_VERSION}", [MODULE / "go.mod", SOURCE], build) / "postgres"])

@@ -16,9 +16,9 @@ def driver():
 def postgres_load():
     def install(directory):
         fetch(
-            sys.executable, "-m", "pip", "install", "--only-binary", ":all:", "--target", directory, "asyncpg==0.30.0"
+            sys.executable, "-m", "pip", "install", "--only-binary", ":all:", "--target", directory, "asyncpg==0.32.0"
         )
 
     return Program(
-        [sys.executable, DRIVERS / "python" / "postgres.py"], {"PYTHONPATH": built("asyncpg-0.30.0", [], install)}
+        [sys.executable, DRIVERS / "python" / "postgres.py"], {"PYTHONPATH": built("asyncpg-0.32.0", [], install)}
     )
