@@ -34,7 +34,7 @@ def message_names(files):
 
 
 def test_generated_stubs_write_a_record_and_publish_a_blob(prefix, tmp_path):
-    tools = pypi.install("grpcio-tools==1.71.0", "grpcio==1.71.0", "protobuf==5.29.4")
+    tools = pypi.install("grpcio-tools==1.86.1", "grpcio==1.86.1", "protobuf==7.37.1", "typing_extensions==4.16.0")
     [generate], [program], [output] = (blocks_of(GUIDE, language) for language in ("sh", "python", "text"))
     (tmp_path / "app.py").write_text(program + "\n")
     options = {"cwd": tmp_path, "env": {"PREFIX": prefix, "PYTHONPATH": tools}}

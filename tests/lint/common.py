@@ -58,7 +58,7 @@ def run(*command, **options):
 
 
 def ruff(*arguments):
-    return run(pypi.install("ruff==0.17.8") / "bin/ruff", *arguments, "--no-cache", *python_sources())
+    return run(pypi.install("ruff==0.17.9") / "bin/ruff", *arguments, "--no-cache", *python_sources())
 
 
 def exit_after(*checks):

@@ -19,7 +19,7 @@ WILDCARD = ("wildcard",)
 
 @pytest.fixture(scope="module")
 def peer():
-    return pypi.module("jsonpath_rfc9535", "jsonpath-rfc9535==1.0.1", "iregexp-check==0.1.4", "regex==2024.11.6")
+    return pypi.module("jsonpath_rfc9535", "jsonpath-rfc9535==1.0.1", "iregexp-check==0.1.4", "regex==2027.1.8")
 
 
 def select(questions):
