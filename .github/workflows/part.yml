@@ -46,9 +46,24 @@ jobs:
           fetch-depth: ${{ (inputs.part == 'upgrade' || inputs.part == 'lifetime' || inputs.part == 'tidy') && '0' || '1' }}
           persist-credentials: false
 
-      - name: Install Java
+      - uses: actions/setup-java@v5
         if: env.NEEDS_TOOLCHAINS == 'true'
-        run: apt-get install -y --no-install-recommends default-jdk-headless maven
+        with:
+          distribution: temurin
+          java-version: 25
+
+      # Debian's Maven is older than client/java requires.
+      - name: Install Maven
+        if: env.NEEDS_TOOLCHAINS == 'true'
+        env:
+          VERSION: 3.10.3
+          SHA512: 7d3df2acfb4fd2a6e0e2bd19509e336484cc7c205e6c26bdba4cf5656a6513ee64d97e8de0350eb484b8e905c9b4b0058b9a14086293fed788599b593a3c16ff
+        run: |
+          curl -fsS --retry 3 -o /tmp/maven.tar.gz \
+            "https://repo.maven.apache.org/maven2/org/apache/maven/apache-maven/$VERSION/apache-maven-$VERSION-bin.tar.gz"
+          echo "$SHA512  /tmp/maven.tar.gz" | sha512sum --check
+          tar -xzf /tmp/maven.tar.gz -C /opt
+          echo "/opt/apache-maven-$VERSION/bin" >>"$GITHUB_PATH"
 
       - uses: actions/setup-go@v6
         if: env.NEEDS_TOOLCHAINS == 'true'
@@ -59,7 +74,7 @@ jobs:
       - uses: actions/setup-node@v5
         if: env.NEEDS_TOOLCHAINS == 'true'
         with:
-          node-version: 22
+          node-version: 26
 
       # The tests install .NET and several servers from conda-forge.
       - uses: mamba-org/setup-micromamba@v2

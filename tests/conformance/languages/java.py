@@ -7,6 +7,7 @@ import pytest
 
 from conformance.languages import DRIVERS, OUTPUTS, Program, built, run, tool
 from harness.cluster import ROOT
+from harness.external import jdk
 from harness.runner.environment import USER
 
 POSTGRES_DRIVER = "pgjdbc"
@@ -19,6 +20,7 @@ QUIETLY = ["-Xlog:disable", "-Xlog:all=warning:stderr"]
 
 def maven(project, *words):
     """Maven downloads while it builds, so only its message distinguishes a missing registry from a broken build."""
+    jdk.require_maven()
     try:
         run(
             tool("mvn"),
@@ -39,9 +41,9 @@ def maven(project, *words):
 
 def checkout():
     """Returns a directory with a copy of client/java, in which the README's command has built the jars."""
+    jdk.require_java()
 
     def build(directory):
-        tool("javac")
         project = shutil.copytree(SOURCE, directory / "client" / "java", ignore=shutil.ignore_patterns(*OUTPUTS))
         maven(project, "package", "dependency:copy-dependencies")
 
@@ -68,6 +70,7 @@ def compile_into(directory, *sources):
 
 
 def _program(main, *jars, options=()):
+    jdk.require_java()
     classes = built(
         "java",
         [*INPUTS, DRIVERS / "java"],
@@ -89,7 +92,7 @@ def postgres_load():
         maven(
             checkout() / "client" / "java",
             "dependency:copy",
-            "-Dartifact=org.postgresql:postgresql:42.7.8",
+            "-Dartifact=org.postgresql:postgresql:42.7.15",
             f"-DoutputDirectory={directory}",
         )
 

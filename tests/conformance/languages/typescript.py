@@ -3,20 +3,13 @@
 
 import shutil
 
-import pytest
-
 from conformance.languages import DRIVERS, OUTPUTS, Program, built, fetch, run, tool
 from harness.cluster import ROOT
+from harness.external.npm import node
 
 POSTGRES_DRIVER = "pg"
 LIBRARY, DRIVER = ROOT / "client" / "typescript", DRIVERS / "typescript"
 INSTALL_OPTIONS = ("--ignore-scripts", "--no-audit", "--no-fund", "--prefer-offline")
-
-
-def node():
-    if int(run(tool("node"), "--version").lstrip("v").partition(".")[0]) < 20:
-        pytest.skip("node is older than version 20")
-    return tool("node")
 
 
 def install_dependencies(source, directory):

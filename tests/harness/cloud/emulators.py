@@ -20,7 +20,6 @@ from harness.cloud.bucket import TOKEN_CREDENTIALS, Bucket, Server
 from harness.cloud.model import Request, http_date
 from harness.cluster import LONG_TIMEOUT_S, WAIT_TIMEOUT_S, free_port, wait_for
 from harness.external import go, npm
-from harness.runner.environment import user_program
 
 
 class Emulator(Server):
@@ -91,10 +90,9 @@ class Azurite(Emulator):
     environment = {"AZURITE_ACCOUNTS": f"{ACCOUNT}:{azure_auth.ACCOUNT_KEY}"}
 
     def command(self):
-        installed = npm.install("azurite", pathlib.Path(__file__).parent / "npm")
         return [
-            user_program("node"),
-            installed / "node_modules/.bin/azurite-blob",
+            npm.node(),
+            npm.install("azurite", pathlib.Path(__file__).parent / "npm") / "node_modules/.bin/azurite-blob",
             "--blobHost",
             "127.0.0.1",
             "--blobPort",

@@ -1,13 +1,27 @@
 # SPDX-License-Identifier: Apache-2.0
 """Installs packages from npm's registry into the cache, at the versions that a package-lock.json names."""
 
+import functools
 import re
 import shutil
+import subprocess
 
 import pytest
 
 from harness.external.cache import cached, digest, download
-from harness.runner.environment import user_program
+from harness.runner.environment import USER, user_program
+
+NODE_VERSION = 26
+
+
+@functools.cache
+def node():
+    """Returns the path of Node.js. Skips the test if it is missing or too old, which npm would only warn of."""
+    program = user_program("node") or pytest.skip("Node.js is not installed")
+    version = subprocess.check_output([program, "--version"], env=USER, text=True)
+    if int(version.lstrip("v").partition(".")[0]) < NODE_VERSION:
+        pytest.skip(f"Node.js is older than version {NODE_VERSION}")
+    return program
 
 
 def install(name, source):

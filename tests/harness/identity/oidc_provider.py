@@ -12,7 +12,6 @@ import pathlib
 from harness.external import npm
 from harness.identity.issuer import AUDIENCE, END_USER_AUDIENCE
 from harness.identity.provider import DEVICE_GRANT, DISCOVERY, Provider
-from harness.runner.environment import user_program
 
 SOURCE = pathlib.Path(__file__).parent / "npm"
 CLIENT_ID = "strongroom-cli"
@@ -20,9 +19,10 @@ CLIENT_ID = "strongroom-cli"
 
 class OidcProvider(Provider):
     def start(self):
+        node = npm.node()
         script = npm.install("oidc-provider", SOURCE) / "provider.js"
         self.spawn(
-            [user_program("node"), script, self.certificate_file, self.key_file, str(self.port)],
+            [node, script, self.certificate_file, self.key_file, str(self.port)],
             lambda: self.request(DISCOVERY),
         )
 
