@@ -9,7 +9,7 @@ from harness.cluster import ROOT, STRONGROOM
 from harness.dev_node import run
 
 README = (java.SOURCE / "README.md").read_text()
-JACKSON = "2.19.2"
+JACKSON = "2.23.1"
 FRAGMENTS = """
 import java.io.*; import java.nio.file.*; import java.util.*; import strongroom.*;
 class Fragments { void run(Client client, String plan, String cursor, String password, String userToken) throws IOException { %s } }

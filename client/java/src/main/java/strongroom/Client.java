@@ -224,7 +224,7 @@ public final class Client implements AutoCloseable {
             if (result.succeeded()) {
                 return result.revision();
             }
-            record = result.responses().get(0).records().stream().findFirst();
+            record = result.responses().getFirst().records().stream().findFirst();
         } while (Loop.nowMs() < deadlineMs);
         throw Failure.local(
                         StrongroomException.Timeout::new, "deadline exceeded: other writes kept changing the record")

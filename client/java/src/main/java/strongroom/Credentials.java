@@ -65,7 +65,7 @@ final class Credentials {
         List<Certificate> chain = readCertificates(certificate, "the certificate");
         String name = chain.isEmpty()
                 ? ""
-                : ((X509Certificate) chain.get(0)).getSubjectX500Principal().getName();
+                : ((X509Certificate) chain.getFirst()).getSubjectX500Principal().getName();
         // Under another identity, the cluster would not recognize the retry of a write.
         if (loaded != null && (loaded.equals(List.of(authorities, chain)) || !name.equals(subject))) {
             return;
@@ -107,8 +107,8 @@ final class Credentials {
     private KeyManager[] keyManagers(List<Certificate> chain) throws IOException, GeneralSecurityException {
         PrivateKey key = PrivateKeys.read(
                 Files.readString(privateKey, StandardCharsets.ISO_8859_1),
-                chain.get(0).getPublicKey());
-        checkPair(key, chain.get(0));
+                chain.getFirst().getPublicKey());
+        checkPair(key, chain.getFirst());
         KeyStore store = emptyStore();
         store.setKeyEntry("client", key, new char[0], chain.toArray(Certificate[]::new));
         KeyManagerFactory factory = KeyManagerFactory.getInstance(KeyManagerFactory.getDefaultAlgorithm());

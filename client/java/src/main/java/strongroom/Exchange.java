@@ -171,8 +171,7 @@ final class Exchange {
 
         @Override
         public void onComplete() {
-            // This saves the task in the common pool, for which Java starts a new thread on a machine with one or two
-            // cores.
+            // Otherwise HttpClient would queue a task in the common pool for each response.
             if (pending != null) {
                 pending.complete(null);
             }

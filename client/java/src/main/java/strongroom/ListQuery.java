@@ -72,9 +72,8 @@ public final class ListQuery {
             }
             List<KeyValue> records = response.list("kvs", KeyValue::decode);
             long revision = options.number("revision") > 0 ? options.number("revision") : response.revision();
-            String cursor = response.flag("more")
-                    ? cursorAfter(records.get(records.size() - 1).key())
-                    : null;
+            String cursor =
+                    response.flag("more") ? cursorAfter(records.getLast().key()) : null;
             return paging.page(
                     records,
                     cursor,

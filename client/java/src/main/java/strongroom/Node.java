@@ -5,13 +5,14 @@ import java.net.URI;
 import java.net.URISyntaxException;
 import java.net.http.HttpClient;
 import java.net.http.HttpRequest;
+import java.time.Duration;
 import java.util.concurrent.Executor;
 
 /**
  * An endpoint, its connection, and what its last probe has reported. It belongs to the loop.
  *
  * <p>A node gets calls only after it has responded to a probe. The connection then exists: otherwise, HttpClient would make
- * one TLS handshake for each waiting call. The same applies after a GOAWAY, with which JDK 17 fails all open streams.
+ * one TLS handshake for each waiting call. The same applies after a connection has failed.
  */
 final class Node {
     static final long SILENCE_MS = 1000; // without any data during a probe: calls fail over
@@ -42,7 +43,8 @@ final class Node {
 
     private final Credentials credentials;
     private final Executor workers;
-    private Transport transport;
+    // Each node has its own, because shutting it down is the only way to drop an HTTP/2 connection that is silent.
+    private HttpClient http;
     private volatile long heardMs;
 
     Node(URI address, boolean isConfigured, Credentials credentials, Executor workers) {
@@ -94,14 +96,19 @@ final class Node {
     }
 
     private HttpClient http() {
-        if (transport == null) {
-            transport = new Transport(credentials.context, workers);
+        if (http == null) {
+            http = HttpClient.newBuilder()
+                    .sslContext(credentials.context)
+                    .executor(workers)
+                    .proxy(HttpClient.Builder.NO_PROXY)
+                    .connectTimeout(Duration.ofMillis(DEAD_MS))
+                    .build();
         }
-        return transport.http;
+        return http;
     }
 
     boolean hasOldCredentials() {
-        return transport != null && transport.http.sslContext() != credentials.context;
+        return http != null && http.sslContext() != credentials.context;
     }
 
     /** Data for any call counts, because the response to the probe may be queued behind a large one. */
@@ -141,9 +148,9 @@ final class Node {
             probe.abort();
             probe = null;
         }
-        if (transport != null) {
-            transport.close();
-            transport = null;
+        if (http != null) {
+            http.shutdownNow(); // close would block the loop until the open requests have ended
+            http = null;
         }
     }
 }
