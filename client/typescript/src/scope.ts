@@ -11,7 +11,7 @@ import { AbortError, TimeoutError, type StrongroomError } from "./errors.js";
 /** Node fires a longer timer at once. */
 const TIMER_MS_MAX = 2 ** 31 - 1;
 
-/** Scopes share one listener for each signal, because Node warns of a leak from the eleventh on. */
+/** Scopes share one listener for each signal, because Node scans all of its listeners to add another. */
 const scopesBySignal = new WeakMap<AbortSignal, Set<Scope>>();
 
 function abortError(signal: AbortSignal): AbortError {

@@ -35,7 +35,7 @@ def test_the_readme_compiles_and_its_example_runs(app):
     run(
         typescript.node(),
         tools / "typescript/bin/tsc",
-        *"--strict --noEmit --module node16 --lib es2022 --types node".split(),
+        *"--strict --noEmit --module node20 --lib es2025 --types node".split(),
         "--typeRoots",
         tools / "@types",
         "all.mts",
