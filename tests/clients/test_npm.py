@@ -38,7 +38,8 @@ def test_npm_etcd3(guarded, installed):
             [
                 user_program("node"),
                 "client.js",
-                node.endpoint,
+                # grpc-js sends the host as the TLS server name, and Node.js rejects an IP address there.
+                node.endpoint.replace("127.0.0.1", "localhost"),
                 pki.path("ca.crt"),
                 pki.path("app.crt"),
                 pki.path("app.key"),
