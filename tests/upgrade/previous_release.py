@@ -34,7 +34,7 @@ def build():
 
     # The programs link the system's libraries, which its next release replaces.
     system = digest(pathlib.Path("/etc/os-release").read_text())
-    return cached(f"strongroom-{commit}-{system}", fill) / "build" / "release"
+    return cached(f"strongroom-{commit}-{system}-{digest(SCRIPT)}", fill) / "build" / "release"
 
 
 if __name__ == "__main__":
