@@ -349,6 +349,8 @@ def test_disaster(site):
     for node in site.nodes:
         node.run(f"systemctl stop strongroom; find {DATA} -mindepth 1 -delete")
     first = site.nodes[0]
+    # The runbook change-address has moved n2, and a restore needs consent if cluster.members is outdated.
+    first.run(f"sed -i s/n2.example:2380/n2.example:2390/ {CONFIG}")
     # The guide has root restore, so the command must leave its files to the service's user.
     first.run(
         "\n".join(['cp /srv/paper "$RECOVERY_KEY"', *blocks("disaster")]),
