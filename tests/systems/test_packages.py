@@ -360,6 +360,7 @@ def test_disaster(site):
         FROM=f"file://{TARGET}",
         RECOVERY_KEY="/root/recovery.key",
     )
+    first.run(f"sed -i s/n2.example:2390/n2.example:2380/ {CONFIG}")  # the next test adds n2 at its usual port
     assert first.run(f"find {DATA} {TARGET} ! -user strongroom") == ""
     assert "penicillin" in enter("strongroom get ada", first)
 
