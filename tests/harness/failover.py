@@ -8,6 +8,8 @@ import struct
 import subprocess
 import time
 
+import grpc
+
 from harness import messages
 from harness.backup.takeover import LATER_WRITES, digest_of, losses
 from harness.cluster import WAIT_TIMEOUT_S, wait_for
@@ -140,7 +142,8 @@ def new_decision(voters, cluster_id=0x5EED):
 
 
 def call(node, method, decision, statuses=None, approver=None, timeout=WAIT_TIMEOUT_S, **fields):
-    """Makes one call of the command. By default, it is in round 1, with the statuses of all running standbys."""
+    """Makes one call of the command. By default, it is in round 1, with the statuses of all running standbys.
+    For a Promote that must succeed, use execute."""
     pki = node.cluster.pki
     fields = {
         "cluster_id": decision.from_cluster_id,
@@ -152,6 +155,28 @@ def call(node, method, decision, statuses=None, approver=None, timeout=WAIT_TIME
         fields["approval"] = sign(pki, approver, APPROVAL, decision.from_cluster_id, messages.FailoverRequest(**fields))
     statuses = statuses or [step(one, "Status") for one in node.cluster.secondary if one.is_running()]
     return step(node, method, timeout, statuses=statuses, **fields)
+
+
+def execute(node, decision, **options):
+    """Calls Promote with the options of call, and waits until the node is in the new cluster.
+
+    A node restarts as soon as it has accepted that call, perhaps before it has sent the response. So the node's next
+    status decides whether the call has succeeded, as it does for the command."""
+
+    def has_entered():
+        try:
+            return step(node, "Status").header.cluster_id == decision.cluster_id
+        except grpc.RpcError:
+            return False
+
+    outcome = "succeeded"
+    try:
+        call(node, "Promote", decision, **options)
+    except grpc.RpcError as error:
+        if error.code() != grpc.StatusCode.UNAVAILABLE:
+            raise
+        outcome = f"failed with {error.details()!r}"
+    wait_for(has_entered, f"{node.name} to enter the new cluster, after its Promote {outcome}")
 
 
 def replicate(cluster, nodes=None):

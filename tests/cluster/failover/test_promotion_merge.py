@@ -417,11 +417,16 @@ def test_a_former_administrator_cannot_approve_a_minority_after_the_proposal(sit
     miss_policy(site, {"cluster.administrators": ["app", "successor"]})
     decision = failover.new_decision([source])
     failover.call(source, "Detach", decision)  # a majority takes part, so this needs no approval
-    for method in "Decide", "Promote":
-        alone = {"statuses": [failover.step(source, "Status")], "allows_minority": True}
-        with pytest.raises(grpc.RpcError, match="not that of an administrator"):
-            failover.call(source, method, decision, approver="root", **alone)
-        failover.call(source, method, decision, approver="app", **alone)
+
+    def alone():
+        return {"statuses": [failover.step(source, "Status")], "allows_minority": True}
+
+    with pytest.raises(grpc.RpcError, match="not that of an administrator"):
+        failover.call(source, "Decide", decision, approver="root", **alone())
+    failover.call(source, "Decide", decision, approver="app", **alone())
+    with pytest.raises(grpc.RpcError, match="not that of an administrator"):
+        failover.call(source, "Promote", decision, approver="root", **alone())
+    failover.execute(source, decision, approver="app", **alone())
 
 
 @pytest.mark.parametrize("site", [4], indirect=True)
@@ -454,10 +459,7 @@ def test_a_loss_after_the_consent_is_reported(site):
     failover.call(standby, "Detach", decision)
     failover.call(standby, "Decide", decision)
     shutil.rmtree(site.target)
-    try:
-        failover.call(standby, "Promote", decision)
-    except grpc.RpcError as error:  # the promoted node restarts, perhaps before it has sent its response
-        assert error.code() == grpc.StatusCode.UNAVAILABLE, error
+    failover.execute(standby, decision)
     done = promote(site)
     assert done.returncode == 0 and UNREACHABLE_TARGET in done.stderr
 
