@@ -17,6 +17,8 @@ endforeach()
 add_library(sr_proto_generated STATIC ${generated})
 target_include_directories(sr_proto_generated SYSTEM PUBLIC ${CMAKE_BINARY_DIR})
 target_link_libraries(sr_proto_generated PUBLIC PkgConfig::libprotobuf-c)
+# That header stops a build that would clear only a part of each oneof. See base/zero_initialization.cmake.
+target_compile_options(sr_proto_generated PRIVATE -include ${CMAKE_SOURCE_DIR}/base/check.h)
 
 strongroom_library(sr_proto
     SOURCES access_change.c api_error.c author.c identity.c batch.c budgets.c certificate/crl.c certificate/name.c command.c generation.c lineage.c member.c message.c pending_action.c shared.c

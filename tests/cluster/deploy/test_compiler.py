@@ -31,8 +31,9 @@ def test_an_upgrade_of_the_compiler_is_noticed(tmp_path):
     wrapper.chmod(0o755)
     assert not has_the_option(tmp_path / "build", f"-DCMAKE_C_COMPILER={wrapper}")
     wrapper.write_text(f"#!/bin/sh\n{real}")
-    built = subprocess.run(["make", "-C", tmp_path / "build", "sr_base"], capture_output=True, text=True)
-    assert built.returncode != 0 and "run cmake again" in built.stderr
+    for target in "sr_base", "sr_proto_generated":  # an interrupted build may have only one of them left
+        built = subprocess.run(["make", "-C", tmp_path / "build", target], capture_output=True, text=True)
+        assert built.returncode != 0 and "run cmake again" in built.stderr, target
     assert has_the_option(tmp_path / "build")
 
 
