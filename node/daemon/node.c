@@ -389,7 +389,8 @@ int sr_node_start(const struct sr_config *config, struct sr_repair_memory *repai
     sr_check(sem_init(&node->wake, 0, 0) == 0);
     sr_check(pthread_mutex_init(&node->reload_mutex, NULL) == 0);
     sr_check(pthread_mutex_init(&node->failover_mutex, NULL) == 0);
-    sr_check(pthread_mutex_init(&node->backup_read.mutex, NULL) == 0);
+    sr_check(pthread_mutex_init(&node->operator_read.mutex, NULL) == 0);
+    sr_check(pthread_mutex_init(&node->administrator_read.mutex, NULL) == 0);
     sr_check(pthread_mutex_init(&node->lineage_mutex, NULL) == 0);
     sr_check(pthread_mutex_init(&node->defragment.mutex, NULL) == 0);
     pthread_mutex_lock(&node->reload_mutex);
@@ -479,6 +480,13 @@ static void stop_repair_task(struct sr_node *node)
         sr_store_verify_file(node->store, &(struct sr_err){0}) != SR_OK;
 }
 
+static void close_backup_read(struct sr_backup_read *last)
+{
+    pthread_mutex_destroy(&last->mutex);
+    sr_buf_close(&last->response);
+    sr_later_access_close(&last->access);
+}
+
 void sr_node_stop(struct sr_node *node)
 {
     pthread_mutex_lock(&node->reload_mutex);
@@ -531,9 +539,8 @@ void sr_node_stop(struct sr_node *node)
     sr_lineage_file_free(node->lineage_file);
     pthread_mutex_destroy(&node->lineage_mutex);
     pthread_mutex_destroy(&node->failover_mutex);
-    pthread_mutex_destroy(&node->backup_read.mutex);
-    sr_buf_close(&node->backup_read.response);
-    sr_later_access_close(&node->backup_read.access);
+    close_backup_read(&node->operator_read);
+    close_backup_read(&node->administrator_read);
     pthread_mutex_destroy(&node->defragment.mutex);
     sem_destroy(&node->wake);
     sr_free(node);

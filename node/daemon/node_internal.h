@@ -31,6 +31,16 @@
 
 #define LOOPS_MAX 8
 
+/* The last read of the backup targets for a promotion. Its result is kept, because a call can time
+ * out before that is ready. */
+struct sr_backup_read {
+    pthread_mutex_t mutex; /* held while the targets are read */
+    uint64_t run_id;
+    struct sr_buf response; /* a packed FailoverReadResponse, without revokes_caller */
+    struct sr_later_access access;
+    uint64_t finished_ms; /* monotonic; 0: there has been no read */
+};
+
 struct sr_node {
     const struct sr_config *config;                  /* a reload sets it, under the mutex */
     _Atomic(const struct sr_config *) shared_config; /* the same, for threads that must not wait */
@@ -84,14 +94,10 @@ struct sr_node {
     pthread_mutex_t failover_mutex; /* serializes changes of that file */
     pthread_mutex_t lineage_mutex;  /* never held during I/O */
     Strongroom__V1__LineageFile *lineage_file; /* its content; changed under both mutexes */
-    /* The last result of Failover.ReadBackups. A call can time out before it is ready. */
-    struct {
-        pthread_mutex_t mutex; /* held while the targets are read */
-        uint64_t run_id;
-        struct sr_buf response; /* packed, without revokes_caller */
-        struct sr_later_access access;
-        uint64_t finished_ms; /* monotonic; 0: there has been no read */
-    } backup_read;
+    /* A promotion uses only the first of these. Administrators have their own for dry runs, or one
+     * of them could block it (decision 0514). */
+    struct sr_backup_read operator_read;
+    struct sr_backup_read administrator_read;
     struct sr_log_rate denied_steps;
     struct sr_log_rate ignored_successors;
     _Atomic(uint64_t) unverified_successor_ns; /* when one was last reported; monotonic; 0: never */
@@ -134,8 +140,8 @@ int sr_node_resolve_lineage(struct sr_node *node, struct sr_err *err);
 Strongroom__V1__LineageFile *sr_node_lineage_file(void *arg);
 int sr_node_failover(void *arg, const struct sr_failover_call *call,
                      const Strongroom__V1__FailoverStatusResponse *own, struct sr_err *err);
-int sr_node_read_backups(void *arg, uint64_t run_id, const char *actor, uint64_t revocation_id,
-                         const uint8_t *key_fingerprint, struct sr_buf *out, struct sr_err *err);
+int sr_node_read_backups(void *arg, const struct sr_failover_read_call *call, struct sr_buf *out,
+                         struct sr_err *err);
 bool sr_node_on_successor(void *arg, uint64_t member, const Strongroom__Lineage *lineage);
 struct sr_successor_checks sr_node_successor_checks(struct sr_node *node);
 /* Durably records the successor for the next start. Main thread. SR_IO, SR_NO_SPACE. */

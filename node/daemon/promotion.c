@@ -16,9 +16,10 @@
  * Both jobs end by recording the successor in DIR/lineage. The next start does the rest, while
  * consensus is stopped (node/failover/startup.h).
  *
- * Three mutexes keep slow work from delaying other calls. failover_mutex serializes the changes of
- * DIR/lineage, and is held during their I/O. lineage_mutex guards only the copy in memory, so that
- * its readers never wait for the disk. backup_read.mutex is held while the targets are read.
+ * Separate mutexes keep slow work from delaying other calls. failover_mutex serializes the changes
+ * of DIR/lineage, and is held during their I/O. lineage_mutex guards only the copy in memory, so
+ * that its readers never wait for the disk. The mutex of a struct sr_backup_read is held while the
+ * targets are read.
  */
 #include <inttypes.h>
 #include <stdio.h>
@@ -146,8 +147,6 @@ static int write_file(struct sr_node *node, const Strongroom__V1__LineageFile *f
 
 /* ---- The backups ---- */
 
-/* The caller of the next three functions holds the mutex of node->backup_read. */
-
 static void pack_later_rows(struct sr_later_rows *later, struct sr_buf *out)
 {
     Strongroom__V1__FailoverReadResponse response = STRONGROOM__V1__FAILOVER_READ_RESPONSE__INIT;
@@ -169,7 +168,9 @@ static void pack_later_rows(struct sr_later_rows *later, struct sr_buf *out)
     sr_message_append(out, &response.base);
 }
 
-static int read_backups(struct sr_node *node, uint64_t run_id, struct sr_err *err)
+/* Reads the targets, and replaces the result in @last. The caller holds its mutex. */
+static int read_backups(struct sr_node *node, struct sr_backup_read *last, uint64_t run_id,
+                        struct sr_err *err)
 {
     struct sr_later_rows_options options = {.store = node->store,
                                             .dir = &node->dir,
@@ -182,20 +183,19 @@ static int read_backups(struct sr_node *node, uint64_t run_id, struct sr_err *er
     if (node->stopping) {
         return sr_err_set(err, SR_AGAIN, "the node is stopping or restarting");
     }
-    pack_later_rows(later, &node->backup_read.response);
-    sr_later_access_close(&node->backup_read.access);
-    node->backup_read.access = SR_TAKE(later->access);
-    node->backup_read.run_id = run_id;
-    node->backup_read.finished_ms = sr_clock_monotonic_ms();
+    pack_later_rows(later, &last->response);
+    sr_later_access_close(&last->access);
+    last->access = SR_TAKE(later->access);
+    last->run_id = run_id;
+    last->finished_ms = sr_clock_monotonic_ms();
     return SR_OK;
 }
 
 /* Rejects a second certificate that the backups no longer accept. The step verifies its signature
  * later, and so also rejects a malformed one. */
-static int check_approver(struct sr_node *node, const Strongroom__Signature *approval,
-                          struct sr_err *err)
+static int check_approver(struct sr_node *node, const struct sr_later_access *access,
+                          const Strongroom__Signature *approval, struct sr_err *err)
 {
-    const struct sr_later_access *access = &node->backup_read.access;
     const struct sr_config *config = atomic_load(&node->shared_config);
     struct sr_tls_port *port = sr_certificates_port(node->certificates, SR_PORT_CLIENT);
     uint8_t key[SR_KEY_FINGERPRINT_BYTES] = {0};
@@ -214,26 +214,28 @@ static int check_approver(struct sr_node *node, const Strongroom__Signature *app
     return SR_OK;
 }
 
-int sr_node_read_backups(void *arg, uint64_t run_id, const char *actor, uint64_t revocation_id,
-                         const uint8_t *key_fingerprint, struct sr_buf *out, struct sr_err *err)
+int sr_node_read_backups(void *arg, const struct sr_failover_read_call *call, struct sr_buf *out,
+                         struct sr_err *err)
 {
     struct sr_node *node = arg;
+    struct sr_backup_read *last =
+        call->is_operator ? &node->operator_read : &node->administrator_read;
     Strongroom__V1__FailoverReadResponse own = STRONGROOM__V1__FAILOVER_READ_RESPONSE__INIT;
-    pthread_mutex_lock(&node->backup_read.mutex);
+    pthread_mutex_lock(&last->mutex);
     /* The command's call can time out before the targets are read. Its retry has the same run ID,
      * and gets the stored result. If it started over, it might never get one. The ID 0 is that of
      * check_backups, and matches no run. */
-    bool is_known = run_id != 0 && run_id == node->backup_read.run_id;
-    int status = is_known ? SR_OK : read_backups(node, run_id, err);
+    bool is_known = call->run_id != 0 && call->run_id == last->run_id;
+    int status = is_known ? SR_OK : read_backups(node, last, call->run_id, err);
     /* The stored response is independent of the caller. Protobuf merges two packed messages in a
      * row into one, so the caller's own field is appended. */
     if (status == SR_OK) {
-        own.revokes_caller = sr_later_access_revokes(&node->backup_read.access, actor,
-                                                     revocation_id, key_fingerprint);
-        sr_buf_append(out, node->backup_read.response.data, node->backup_read.response.size);
+        own.revokes_caller = sr_later_access_revokes(&last->access, call->actor,
+                                                     call->revocation_id, call->key_fingerprint);
+        sr_buf_append(out, last->response.data, last->response.size);
         sr_message_append(out, &own.base);
     }
-    pthread_mutex_unlock(&node->backup_read.mutex);
+    pthread_mutex_unlock(&last->mutex);
     return status;
 }
 
@@ -261,22 +263,23 @@ static int check_backups(struct sr_node *node, const struct sr_failover_call *ca
                          struct sr_err *err)
 {
     const Strongroom__Signature *approval = call->request->approval;
+    struct sr_backup_read *last = &node->operator_read;
     if (!needs_backups(node, call)) {
         return SR_OK;
     }
-    pthread_mutex_lock(&node->backup_read.mutex);
-    uint64_t read_ms = node->backup_read.finished_ms;
+    pthread_mutex_lock(&last->mutex);
+    uint64_t read_ms = last->finished_ms;
     bool is_recent = read_ms != 0 && sr_clock_monotonic_ms() - read_ms <= BACKUP_READ_AGE_MS_MAX;
-    int status = is_recent ? SR_OK : read_backups(node, 0, err);
-    if (status == SR_OK && sr_later_access_revokes(&node->backup_read.access, call->actor,
-                                                   call->revocation_id, call->key_fingerprint)) {
+    int status = is_recent ? SR_OK : read_backups(node, last, 0, err);
+    if (status == SR_OK && sr_later_access_revokes(&last->access, call->actor, call->revocation_id,
+                                                   call->key_fingerprint)) {
         status = sr_err_set(err, SR_KEY,
                             "the backups show that this certificate has been revoked, or that its "
                             "name is bound to another key");
     } else if (status == SR_OK && approval != NULL) {
-        status = check_approver(node, approval, err);
+        status = check_approver(node, &last->access, approval, err);
     }
-    pthread_mutex_unlock(&node->backup_read.mutex);
+    pthread_mutex_unlock(&last->mutex);
     return status;
 }
 

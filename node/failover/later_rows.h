@@ -19,6 +19,7 @@
 
 #include "node/datadir/datadir.h"
 #include "proto/identity.h"
+#include "proto/limits.h"
 #include "storage/policy/policy.h"
 #include "storage/state/backup/remainder.h"
 #include "storage/state/takeover/install_command.h"
@@ -90,6 +91,17 @@ int sr_later_rows_find_erased(struct sr_later_rows *later, struct sr_store *stor
                               struct sr_err *err);
 void sr_later_rows_free(struct sr_later_rows *later); /* accepts NULL */
 SR_DEFINE_AUTO_PTR(sr_later_rows_free, struct sr_later_rows *);
+
+/* A call of Failover.ReadBackups. It owns no memory, so it can outlive the connection. */
+struct sr_failover_read_call {
+    /* Reading the targets can outlast a call, so the client repeats the call with the same ID. */
+    uint64_t run_id;
+    bool is_operator; /* otherwise the caller is an administrator, who can only make a dry run */
+    /* These identify the caller's certificate, as in struct sr_failover_call. */
+    char actor[SR_ACTOR_BYTES_MAX + 1];
+    uint64_t revocation_id;
+    uint8_t key_fingerprint[SR_KEY_FINGERPRINT_BYTES];
+};
 
 /* Whether @access revokes the certificate or its name, or binds that name to other keys. */
 bool sr_later_access_revokes(const struct sr_later_access *access, const char *name,

@@ -21,6 +21,7 @@ struct sr_backup_scheduler_view;
 struct sr_config;
 struct sr_config_changes;
 struct sr_failover_call;
+struct sr_failover_read_call;
 struct sr_policy;
 struct sr_rpc_page;
 struct sr_slow_log;
@@ -117,12 +118,11 @@ struct sr_api_env {
      */
     int (*failover)(void *arg, const struct sr_failover_call *call,
                     const Strongroom__V1__FailoverStatusResponse *own, struct sr_err *err);
-    /* Appends the packed FailoverReadResponse for @run_id, without its header, to @out. Blocks too.
-     * @actor, @revocation_id, and @key_fingerprint are the caller's. Fails with SR_AGAIN, or as the
-     * store. The response shows what a promotion from this node would find at the backup targets.
-     * Reading them can outlast a call, so the client repeats the call with the same @run_id. */
-    int (*read_backups)(void *arg, uint64_t run_id, const char *actor, uint64_t revocation_id,
-                        const uint8_t *key_fingerprint, struct sr_buf *out, struct sr_err *err);
+    /* Appends the packed FailoverReadResponse for @call, without its header, to @out. Blocks too.
+     * Fails with SR_AGAIN, or as the store. The response shows what a promotion from this node
+     * would find at the backup targets. */
+    int (*read_backups)(void *arg, const struct sr_failover_read_call *call, struct sr_buf *out,
+                        struct sr_err *err);
     /* The only mutable field. A reload appends a new environment, and each loop switches to it
      * between calls. Other loops may still use this one, so it stays valid. */
     _Atomic(struct sr_api_env *) next;

@@ -16,6 +16,7 @@
 #include "node/config/config.h"
 #include "node/datadir/lineage_file.h"
 #include "node/failover/acceptor.h"
+#include "node/failover/later_rows.h"
 #include "node/net/certificates.h"
 #include "node/net/tls_signature.h"
 #include "proto/message.h"
@@ -148,10 +149,7 @@ static void copy_key_fingerprint(const struct sr_call *call, uint8_t ret[SR_KEY_
 struct read_worker {
     struct api_worker worker;
     const struct sr_api_env *env;
-    uint64_t run_id;
-    char actor[SR_ACTOR_BYTES_MAX + 1];
-    uint64_t revocation_id;
-    uint8_t key_fingerprint[SR_KEY_FINGERPRINT_BYTES];
+    struct sr_failover_read_call read;
     struct sr_buf response; /* packed; this and the next are valid once the thread has exited */
     struct sr_err err;
 };
@@ -160,8 +158,7 @@ static void run_read(struct api_worker *worker)
 {
     struct read_worker *task = sr_container(worker, struct read_worker, worker);
     struct sr_err err = {0};
-    if (task->env->read_backups(task->env->arg, task->run_id, task->actor, task->revocation_id,
-                                task->key_fingerprint, &task->response, &err) != SR_OK) {
+    if (task->env->read_backups(task->env->arg, &task->read, &task->response, &err) != SR_OK) {
         task->err = err;
     }
 }
@@ -191,24 +188,36 @@ static void free_read(struct api_worker *worker)
     sr_free(task);
 }
 
+/* A loop runs one worker of each kind. If there were only one kind, an administrator could keep it
+ * busy, and no operator could get the losses that a promotion needs. Without a quorum, that
+ * administrator could not be removed either. */
+static const struct api_worker_kind operator_read_kind = {
+    .stream = {.poll = poll_read, .free = api_worker_cancel},
+    .name = "sr-failover",
+    .run = run_read,
+    .free = free_read};
+static const struct api_worker_kind administrator_read_kind = {
+    .stream = {.poll = poll_read, .free = api_worker_cancel},
+    .name = "sr-failover",
+    .run = run_read,
+    .free = free_read};
+
 static void handle_read_backups(struct sr_api *api, struct sr_call *call, ProtobufCMessage *message)
 {
-    static const struct api_worker_kind kind = {
-        .stream = {.poll = poll_read, .free = api_worker_cancel},
-        .name = "sr-failover",
-        .run = run_read,
-        .free = free_read};
     if (!api_is_listed_admin(api, call) && !is_operator(api, call)) {
         sr_call_fail_api(call, SR_API_FAILOVER_DENIED);
         return;
     }
     struct read_worker *task = sr_zalloc(sizeof(*task));
     task->env = api->env;
-    task->run_id = ((const Strongroom__V1__FailoverReadRequest *)message)->run_id;
-    (void)snprintf(task->actor, sizeof(task->actor), "%s", call->actor);
-    task->revocation_id = call->revocation_id;
-    copy_key_fingerprint(call, task->key_fingerprint);
-    if (!api_worker_start(api, &task->worker, call, &kind)) {
+    task->read.run_id = ((const Strongroom__V1__FailoverReadRequest *)message)->run_id;
+    task->read.is_operator = is_operator(api, call);
+    (void)snprintf(task->read.actor, sizeof(task->read.actor), "%s", call->actor);
+    task->read.revocation_id = call->revocation_id;
+    copy_key_fingerprint(call, task->read.key_fingerprint);
+    if (!api_worker_start(api, &task->worker, call,
+                          task->read.is_operator ? &operator_read_kind
+                                                 : &administrator_read_kind)) {
         free_read(&task->worker);
     }
 }

@@ -9,7 +9,7 @@ import grpc
 import pytest
 from etcd3.etcdrpc import rpc_pb2, rpc_pb2_grpc
 
-from harness import failover
+from harness import failover, messages
 from harness.audit import cluster as audited
 from harness.auth.tls import connect
 from harness.backup.access import back_up_changes, erase, hidden, hide, holds, readable, run, users
@@ -28,6 +28,7 @@ from harness.cluster import WAIT_TIMEOUT_S, wait_for
 from harness.command import cli_json
 from harness.consistency import checks
 from harness.erasure.cluster import PATTERN, status
+from harness.process import preload
 from harness.settings import reload
 
 NOTES = json.dumps({"ward": "east"}, separators=(",", ":"))
@@ -447,6 +448,44 @@ def test_a_former_administrator_cannot_approve_at_another_standby_or_cancel(site
     done = promote(site, "--cancel", "--i-know-they-are-gone", *failover.second_certificate(site.cluster, "root"))
     assert done.returncode != 0 and "not that of an administrator" in done.stderr
     assert all(failover.step(node, "Status").detached for node in pair)
+
+
+def read_backups(channel, run_id):
+    """Starts the call, and returns its future."""
+    call = channel.unary_unary(
+        "/strongroom.v1.Failover/ReadBackups",
+        messages.FailoverReadRequest.SerializeToString,
+        messages.FailoverReadResponse.FromString,
+    )
+    return call.future(messages.FailoverReadRequest(run_id=run_id), timeout=WAIT_TIMEOUT_S)
+
+
+def test_a_promotion_does_not_wait_for_an_administrator_who_reads_the_backups(site):
+    [standby] = site.standbys
+    rules = standby.dir / "faults"
+    standby.environment = {**preload("faults"), "STRONGROOM_FAULTS": str(rules)}
+    miss_policy(site, {"cluster.administrators": ["app", "successor"]})
+    with standby.channel(client="failover") as operator, standby.channel(client="root") as administrator:
+        first = read_backups(operator, run_id=1).result()
+        rules.write_text("read .srm 0\n")  # from now on, each read of a manifest hangs
+        try:
+            hung = read_backups(administrator, run_id=2)
+            wait_for(rules.with_suffix(".blocked").exists, "the administrator's read to hang")
+            assert read_backups(operator, run_id=1).result().rows == first.rows > 0
+            assert failover.call(standby, "Detach", failover.new_decision([standby])).detached
+            assert not hung.done()
+        finally:
+            rules.unlink()
+        assert hung.result().rows == first.rows
+
+
+def test_the_read_of_an_administrator_does_not_change_who_may_approve(site):
+    [standby] = site.standbys
+    miss_policy(site, {"cluster.administrators": ["app", "successor"]})
+    with unreachable(site.target), standby.channel(client="root") as administrator:
+        assert read_backups(administrator, run_id=1).result().losses
+    with pytest.raises(grpc.RpcError, match="not that of an administrator"):
+        failover.call(standby, "Detach", failover.new_decision([standby]), approver="root")
 
 
 def test_a_loss_after_the_consent_is_reported(site):
