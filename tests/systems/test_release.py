@@ -89,11 +89,16 @@ def test_a_node_re_executes_itself_when_it_is_sealed(debian_11):
 
 
 def test_busybox_alone(tmp_path):
+    """The static program comes from another root, because on the host it conflicts with the one that the image needs."""
+    donor = debian("trixie", tmp_path / "donor").root
+    sh(f"chroot {donor} sh -c 'apt-get -qq update; apt-get -qq install --no-install-recommends busybox-static'")
+    system = System(tmp_path / "alone", "x86_64")
     sh(
-        "mkdir -p usr/bin; ln -s usr/bin bin; cp /bin/busybox bin/; chroot . /bin/busybox --install -s /usr/bin",
-        cwd=tmp_path,
+        f"""mkdir -p usr/bin; ln -s usr/bin bin; cp {donor}/usr/bin/busybox bin/
+           chroot . /bin/busybox --install -s /usr/bin""",
+        cwd=system.root,
     )
-    output = System(tmp_path, "x86_64").run("""
+    output = system.run("""
         ln -s "$PWD/bin/strongroom" /tmp/link
         /tmp/link dev -- sh -c '/tmp/link put ada penicillin && /tmp/link get ada'""")
     assert "penicillin" in output
