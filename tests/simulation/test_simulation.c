@@ -186,8 +186,12 @@ static void members_are_repaired(void **state)
 
 static struct world_summary run_regions(enum world_regions regions, uint64_t seed)
 {
-    struct world_options options = {
-        .seed = seed, .members = 6, .regions = regions, .ms = WORLD_RUN_MS, .dir = directory};
+    struct world_options options = {.seed = seed,
+                                    .members = 6,
+                                    .regions = regions,
+                                    .ms = WORLD_RUN_MS,
+                                    .skips_trace = seed > 1,
+                                    .dir = directory};
     struct world_summary summary;
     world_run(&options, &summary);
     return summary;
