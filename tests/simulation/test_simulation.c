@@ -19,8 +19,8 @@ static char directory[64];
 
 /* Seeds whose runs have a rare event. If a change gives one of them another run, the test searches
  * the following seeds, which only takes longer, and prints the seed to put here. */
-#define ROLLBACK_TIMEOUT_SEED 40
-#define LATE_KEYS_SEED        100
+#define ROLLBACK_TIMEOUT_SEED 71
+#define LATE_KEYS_SEED        150
 #define SEARCHED_SEEDS_MAX    400
 
 static void report_seed(const char *name, uint64_t known, uint64_t found)
