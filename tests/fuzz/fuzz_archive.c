@@ -96,8 +96,11 @@ static void chunk_by_chunk(const uint8_t *data, size_t size)
             begun = true;
         }
         rc = sr_archive_check_chunk(&check, chunk, &err);
-        sr_check(rc != SR_OK || !check.ended || header.kind == SR_ARCHIVE_FULL ||
-                 check.position.revision == header.revision);
+        if (rc == SR_OK && check.ended && header.kind == SR_ARCHIVE_INCREMENTAL) {
+            /* An incremental backup has no versions if it only records a change of access. */
+            int64_t last = check.position.versions > 0 ? check.position.revision : header.since;
+            sr_check(sr_timeline_pass_gaps(&check.timeline, last) == header.revision);
+        }
     }
 }
 
