@@ -53,10 +53,8 @@ struct promote {
     uint64_t consent_index;   /* the end of its source's log at that time */
     uint64_t consent_term;    /* of that entry */
     uint64_t limit_ms;        /* when the run times out, since the start */
-    /* The number of standbys that a cancellation has returned to their leader. */
-    size_t attached;
-    const char *reason; /* of the last step */
-    uint64_t report_ms; /* when to report that, since the start */
+    const char *reason;       /* of the last step */
+    uint64_t report_ms;       /* when to report that, since the start */
 };
 
 /* ---- Certificates ---- */
@@ -123,16 +121,17 @@ static int call_members(struct promote *promote, const struct sr_failover_step *
         struct survey_peer *peer =
             survey_peer(&promote->survey, step->members.of[i]->header->member_id);
         peer->remote.timeout_ms = STEP_TIMEOUT_MS;
+        peer->was_told_to_attach |= step->method == SR_FAILOVER_ATTACH;
         if (survey_call(&peer->remote, methods[step->method], &step->request.base, &peer->err) !=
             NULL) {
-            promote->attached += step->method == SR_FAILOVER_ATTACH;
-        } else if (peer->remote.code == STRONGROOM_DENIED) {
+            continue;
+        }
+        if (peer->remote.code == STRONGROOM_DENIED) {
             return output_failure(promote->ctx->command, EXIT_FAILED,
                                   "see --second-cert, and docs/operations/failover.md", "%s",
                                   peer->err.text);
-        } else {
-            promote->ctx->err = peer->err;
         }
+        promote->ctx->err = peer->err;
     }
     return EXIT_DONE;
 }
@@ -291,11 +290,17 @@ static void report_wait(struct promote *promote, const char *reason)
     }
 }
 
+/* The last survey shows which standbys have attached, because their calls may have timed out. */
 static void report_cancel(const struct promote *promote)
 {
+    size_t attached = 0;
+    for (size_t i = 0; i < promote->survey.count; i++) {
+        const struct survey_peer *peer = &promote->survey.peers[i];
+        attached += peer->was_told_to_attach && peer->status != NULL && !peer->status->detached;
+    }
     survey_warn_of_missing(&promote->survey, ". Run the command again when it returns");
-    output_result(json_pack("{sI}", "attached", (json_int_t)promote->attached),
-                  "canceled: %zu detached standbys follow the leader again\n", promote->attached);
+    output_result(json_pack("{sI}", "attached", (json_int_t)attached),
+                  "canceled: %zu detached standbys follow the leader again\n", attached);
 }
 
 /* Plans the next step, and gets the consent that it needs. Returns an exit code. */

@@ -38,6 +38,7 @@ struct sr_backup_read {
     uint64_t run_id;
     struct sr_buf response; /* a packed FailoverReadResponse, without revokes_caller */
     struct sr_later_access access;
+    uint64_t started_ns;  /* monotonic */
     uint64_t finished_ms; /* monotonic; 0: there has been no read */
 };
 

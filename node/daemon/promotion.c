@@ -38,8 +38,8 @@
 /* If the disk takes longer, the step fails with SR_AGAIN, and the node follows its leader again. */
 #define DETACH_TIMEOUT_MS 10000
 #define POLL_MS           5
-/* For how long check_backups reuses the last read of the targets. That is usually long enough for
- * an operator to consent to the losses. After that, a call waits for another read. */
+/* For how long check_backups can reuse the last read of the targets. That is usually long enough
+ * for an operator to consent to the losses. After that, a call waits for another read. */
 #define BACKUP_READ_AGE_MS_MAX 60000
 
 /* ---- Signatures ---- */
@@ -176,7 +176,9 @@ static int read_backups(struct sr_node *node, struct sr_backup_read *last, uint6
                                             .dir = &node->dir,
                                             .config = atomic_load(&node->shared_config),
                                             .committed_index = sr_store_applied_index(node->store),
-                                            .stopping = &node->stopping};
+                                            .stopping = &node->stopping,
+                                            .known_access_rows = sr_buf_bytes(&last->access.rows)};
+    uint64_t started_ns = sr_clock_monotonic_ns();
     SR_AUTO_PTR(sr_later_rows_free) struct sr_later_rows *later = NULL;
     SR_TRY(sr_later_rows_read(&options, &later, err));
     /* A stop cancels the reads, so healthy targets would be reported as losses. */
@@ -187,6 +189,7 @@ static int read_backups(struct sr_node *node, struct sr_backup_read *last, uint6
     sr_later_access_close(&last->access);
     last->access = SR_TAKE(later->access);
     last->run_id = run_id;
+    last->started_ns = started_ns;
     last->finished_ms = sr_clock_monotonic_ms();
     return SR_OK;
 }
@@ -243,15 +246,36 @@ int sr_node_read_backups(void *arg, const struct sr_failover_read_call *call, st
  * source checks a proposal, and it has usually just read the backups for the command. If the others
  * did too, a slow target would make them miss the time in which they can become voters.
  *
- * An approval can be added to a later call or to a cancellation, which the source need not see.
- * Every standby therefore checks those. */
+ * A cancellation has no source, and an approval can be added to a later call, which the source need
+ * not see. Every standby therefore checks those. */
 static bool needs_backups(const struct sr_node *node, const struct sr_failover_call *call)
 {
     const Strongroom__Promotion *decision = call->request->decision;
     if (call->method == SR_FAILOVER_DETACH && decision != NULL) {
         return decision->n_voters > 0 && decision->voters[0] == node->dir.member_id;
     }
-    return call->request->approval != NULL;
+    return decision == NULL || call->request->approval != NULL;
+}
+
+/* Whether only a read that starts after the call has arrived is good enough for it. An approval can
+ * stop a running cluster, and lets a minority decide, which may lack even a witnessed change. The
+ * targets are then the only witnesses, so an earlier read would accept a signer whose removal was
+ * reported as complete. A Detach decides nothing, and must be quick (see needs_backups). */
+static bool needs_new_read(const struct sr_failover_call *call)
+{
+    return call->request->approval != NULL && call->method != SR_FAILOVER_DETACH;
+}
+
+static int check_signers(struct sr_node *node, const struct sr_later_access *access,
+                         const struct sr_failover_call *call, struct sr_err *err)
+{
+    const Strongroom__Signature *approval = call->request->approval;
+    if (sr_later_access_revokes(access, call->actor, call->revocation_id, call->key_fingerprint)) {
+        return sr_err_set(err, SR_KEY,
+                          "the backups show that this certificate has been revoked, or that its "
+                          "name is bound to another key");
+    }
+    return approval != NULL ? check_approver(node, access, approval, err) : SR_OK;
 }
 
 /* Rejects a call with SR_KEY if the backups no longer accept one of its certificates.
@@ -262,22 +286,21 @@ static bool needs_backups(const struct sr_node *node, const struct sr_failover_c
 static int check_backups(struct sr_node *node, const struct sr_failover_call *call,
                          struct sr_err *err)
 {
-    const Strongroom__Signature *approval = call->request->approval;
     struct sr_backup_read *last = &node->operator_read;
     if (!needs_backups(node, call)) {
         return SR_OK;
     }
+    uint64_t arrived_ns = sr_clock_monotonic_ns();
     pthread_mutex_lock(&last->mutex);
     uint64_t read_ms = last->finished_ms;
     bool is_recent = read_ms != 0 && sr_clock_monotonic_ms() - read_ms <= BACKUP_READ_AGE_MS_MAX;
-    int status = is_recent ? SR_OK : read_backups(node, last, 0, err);
-    if (status == SR_OK && sr_later_access_revokes(&last->access, call->actor, call->revocation_id,
-                                                   call->key_fingerprint)) {
-        status = sr_err_set(err, SR_KEY,
-                            "the backups show that this certificate has been revoked, or that its "
-                            "name is bound to another key");
-    } else if (status == SR_OK && approval != NULL) {
-        status = check_approver(node, &last->access, approval, err);
+    bool is_enough = is_recent && (!needs_new_read(call) || last->started_ns > arrived_ns);
+    /* A recent read is always enough for a denial. A call can time out while the targets are read,
+     * and if each retry read them again, the command would never learn why it fails. */
+    int status = is_recent ? check_signers(node, &last->access, call, err) : SR_OK;
+    if (status == SR_OK && !is_enough) {
+        status = read_backups(node, last, 0, err);
+        status = status == SR_OK ? check_signers(node, &last->access, call, err) : status;
     }
     pthread_mutex_unlock(&last->mutex);
     return status;

@@ -116,9 +116,35 @@ static void list_revoked(struct sr_bytes rows, struct sr_later_access *access)
     }
 }
 
-/* @rows are the newer ones, so a policy among them replaces the standby's. */
-static void find_access(struct sr_bytes rows, struct sr_later_access *ret)
+/* Sets @ret to the rows that decide who may promote, and that the standby lacks. These are the
+ * ones among @newer, and those that an earlier read has found. Without the latter, a thief would
+ * only have to repeat a call until a target fails once. */
+static int collect_access_rows(const struct sr_later_rows_options *options, struct sr_bytes newer,
+                               struct sr_buf *ret, struct sr_err *err)
 {
+    SR_AUTO(sr_buf_wipe) struct sr_buf unseen = {0};
+    SR_AUTO(sr_control_changes_close) struct sr_control_changes kept = {0};
+    /* The standby may have caught up since the earlier read, and its log may have reversed such a
+     * change. So the rows that this read has not found are compared with the store again. */
+    sr_control_newer(newer, options->known_access_rows, &unseen);
+    SR_TRY(sr_control_changes_select(options->store, sr_buf_bytes(&unseen), &kept, err));
+    *ret = SR_TAKE(kept.rows);
+    struct sr_reader reader = sr_reader_of(newer.data, newer.size);
+    for (struct sr_control_row row; sr_control_row_read(&reader, &row);) {
+        if (row.id[0] == SR_CONTROL_KIND(POLICY) || row.id[0] == SR_CONTROL_KIND(REVOCATION) ||
+            row.id[0] == SR_CONTROL_KIND(REVOKED_IDENTITY)) {
+            sr_control_row_pack(&row, ret);
+        }
+    }
+    sr_control_merge(ret);
+    return SR_OK;
+}
+
+/* Derives the rest of @ret from its rows. They are newer than the standby's, so a policy among them
+ * replaces its own. */
+static void find_access(struct sr_later_access *ret)
+{
+    struct sr_bytes rows = sr_buf_bytes(&ret->rows);
     struct sr_identity_rules *rules = &ret->identities;
     ret->has_policy = sr_control_later_policy(rows, &(struct sr_control_stamp){0}, &ret->policy);
     size_t bindings = ret->has_policy ? ret->policy.cluster.public_keys_count : 0;
@@ -152,6 +178,7 @@ bool sr_later_access_revokes(const struct sr_later_access *access, const char *n
 
 void sr_later_access_close(struct sr_later_access *access)
 {
+    sr_buf_wipe(&access->rows);
     sr_buf_close(&access->revoked);
     sr_identity_rules_close(&access->identities);
     sr_policy_close(&access->policy);
@@ -324,7 +351,9 @@ int sr_later_rows_read(const struct sr_later_rows_options *options, struct sr_la
                                      err));
     /* This precedes the limit, so that a revoked certificate is denied even if the rows are
      * dropped. */
-    find_access(sr_buf_bytes(&(*ret)->changes.rows), &(*ret)->access);
+    SR_TRY(collect_access_rows(options, sr_buf_bytes(&(*ret)->changes.rows), &(*ret)->access.rows,
+                               err));
+    find_access(&(*ret)->access);
     limit_size(*ret);
     return SR_OK;
 }

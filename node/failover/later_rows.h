@@ -36,6 +36,8 @@ struct sr_later_rows_options {
     uint64_t committed_index;
     /* Optional. It keeps a shutdown from waiting for slow targets, which then become losses. */
     const atomic_bool *stopping;
+    /* Optional: the rows of an earlier read's sr_later_access. They count only for the new one. */
+    struct sr_bytes known_access_rows;
 };
 
 /* A reason why rows may be missing, as in FailoverLoss. The operator consents to the text, so that
@@ -48,6 +50,7 @@ struct sr_later_loss {
 /* Whom the rows no longer accept. Such a certificate must not promote the standbys, although their
  * own state still accepts it. Zeroed, it rejects no one. */
 struct sr_later_access {
+    struct sr_buf rows;                  /* a merged list, from which the rest is derived */
     struct sr_buf revoked;               /* revocation IDs (node/net/tls_revoked.h), each a u64 */
     struct sr_identity_rules identities; /* the revoked names, and the bindings of the policy */
     bool has_policy;                     /* the rows have a later policy than the standby */

@@ -487,6 +487,72 @@ def test_the_read_of_an_administrator_does_not_change_who_may_approve(site):
         failover.call(standby, "Detach", failover.new_decision([standby]), approver="root")
 
 
+def remove_root(site):
+    """Removes that administrator while the first standby is detached. The others are a majority, so the removal is
+    witnessed."""
+    site.cluster.nodes = [site.first, *site.standbys[1:]]
+    site.cluster.apply_policy({"cluster.administrators": ["app", "successor"]})
+    run(site.cluster, "access wait")
+
+
+@pytest.mark.parametrize("method", ["Decide", "Promote"])
+@pytest.mark.parametrize("site", [3], indirect=True)
+def test_a_witnessed_removal_stops_a_minority_that_has_just_read_the_backups(site, method):
+    source = site.standbys[0]
+
+    def call(method, decision):
+        own = [failover.step(source, "Status")]
+        return failover.call(source, method, decision, own, approver="root", allows_minority=True, round=2)
+
+    site.run()
+    failover.replicate(site.cluster, site.standbys)
+    own = [failover.step(source, "Status")]
+    failover.call(source, "Detach", failover.new_decision([source]), own, approver="root", allows_minority=True)
+    decision = failover.new_decision([source])  # the log is final only now
+    call("Detach", decision)
+    if method == "Promote":
+        call("Decide", decision)
+    remove_root(site)
+    with pytest.raises(grpc.RpcError, match="not that of an administrator"):
+        call(method, decision)
+
+
+def test_a_standby_remembers_a_removal_when_the_target_becomes_unreadable(site):
+    [standby] = site.standbys
+    miss_policy(site, {"cluster.administrators": ["app", "successor"]})
+    decision = failover.new_decision([standby])
+    with unreachable(site.target), standby.channel(client="failover") as operator:
+        for run_id in (1, 2):  # the second read must keep what the first one has kept
+            assert read_backups(operator, run_id).result().losses
+        with pytest.raises(grpc.RpcError, match="not that of an administrator"):
+            failover.call(standby, "Detach", decision, approver="root")
+        failover.call(standby, "Detach", decision, approver="app")
+
+
+def test_a_standby_forgets_a_removal_that_its_log_has_reversed(site):
+    [standby] = site.standbys
+    miss_policy(site, {"cluster.administrators": ["app", "successor"]})
+    site.cluster.nodes = [site.first, standby]
+    site.first.start()
+    site.cluster.wait_leader()
+    site.cluster.apply_policy({"cluster.administrators": ["app", "root"]})
+    failover.replicate(site.cluster, [standby])
+    site.first.kill()
+    failover.wait_leaderless([standby])
+    with unreachable(site.target), standby.channel(client="failover") as operator:
+        assert read_backups(operator, run_id=1).result().losses
+        assert failover.call(standby, "Detach", failover.new_decision([standby]), approver="root").detached
+
+
+def test_an_operator_whom_the_backups_revoke_cannot_cancel(site):
+    [standby] = site.standbys
+    miss_policy(site, {"cluster.public_keys": [binding(site.cluster, "approver", "replacement")]})
+    failover.call(standby, "Detach", failover.new_decision([standby]))
+    done = site.cluster.strongroom("takeover", "promote", "--cancel", client="approver", check=False)
+    assert done.returncode != 0 and "has been revoked" in done.stderr
+    assert failover.step(standby, "Status").detached
+
+
 def test_a_loss_after_the_consent_is_reported(site):
     [standby] = site.standbys
     site.run()
