@@ -37,6 +37,8 @@
 #define REPORT_MS    3000
 #define PAUSE_MS     50
 #define WAIT_SECONDS 60
+/* With a second certificate, the source reads the backups four times, each for up to 30 s. */
+#define APPROVED_WAIT_SECONDS 180
 /* Instead of an exit code: the command has not finished. */
 #define CONTINUE (-1)
 
@@ -359,7 +361,8 @@ static int run_steps(struct promote *promote)
     struct command_context *ctx = promote->ctx;
     /* The plan can wait without a limit, as for a source that does not respond, so the run needs
      * one. */
-    promote->limit_ms = (uint64_t)(ctx->wait_seconds > 0 ? ctx->wait_seconds : WAIT_SECONDS) * 1000;
+    unsigned seconds = promote->second_certificate != NULL ? APPROVED_WAIT_SECONDS : WAIT_SECONDS;
+    promote->limit_ms = (uint64_t)(ctx->wait_seconds > 0 ? ctx->wait_seconds : seconds) * 1000;
     int code = CONTINUE;
     while (code == CONTINUE) {
         struct sr_failover_step step;
@@ -482,6 +485,7 @@ const struct command promote_commands[] = {
                                    "lost its source or its quorum before it started"),
             OPTION("--cancel", "make the standbys of an unfinished promotion follow the old "
                                "leader again"),
-            WAIT_TIMEOUT_OPTION("stop waiting after this time (default: 60s)")),
+            WAIT_TIMEOUT_OPTION(
+                "stop waiting after this time (default: 60s, or 180s with --second-cert)")),
         REMOTE_OPTIONS),
     {0}};

@@ -389,6 +389,7 @@ int sr_node_start(const struct sr_config *config, struct sr_repair_memory *repai
     sr_check(sem_init(&node->wake, 0, 0) == 0);
     sr_check(pthread_mutex_init(&node->reload_mutex, NULL) == 0);
     sr_check(pthread_mutex_init(&node->failover_mutex, NULL) == 0);
+    sr_check(pthread_mutex_init(&node->later_access_mutex, NULL) == 0);
     sr_check(pthread_mutex_init(&node->operator_read.mutex, NULL) == 0);
     sr_check(pthread_mutex_init(&node->administrator_read.mutex, NULL) == 0);
     sr_check(pthread_mutex_init(&node->lineage_mutex, NULL) == 0);
@@ -484,7 +485,6 @@ static void close_backup_read(struct sr_backup_read *last)
 {
     pthread_mutex_destroy(&last->mutex);
     sr_buf_close(&last->response);
-    sr_later_access_close(&last->access);
 }
 
 void sr_node_stop(struct sr_node *node)
@@ -539,6 +539,8 @@ void sr_node_stop(struct sr_node *node)
     sr_lineage_file_free(node->lineage_file);
     pthread_mutex_destroy(&node->lineage_mutex);
     pthread_mutex_destroy(&node->failover_mutex);
+    pthread_mutex_destroy(&node->later_access_mutex);
+    sr_later_access_close(&node->later_access);
     close_backup_read(&node->operator_read);
     close_backup_read(&node->administrator_read);
     pthread_mutex_destroy(&node->defragment.mutex);

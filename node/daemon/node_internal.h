@@ -25,6 +25,7 @@
 #include "node/datadir/datadir.h"
 #include "node/datadir/scrubber.h"
 #include "node/encryption/rotation.h"
+#include "node/failover/later_access.h"
 #include "node/failover/later_rows.h"
 #include "node/failover/statement.h"
 #include "node/snapshot/snapshots.h"
@@ -36,10 +37,8 @@
 struct sr_backup_read {
     pthread_mutex_t mutex; /* held while the targets are read */
     uint64_t run_id;
-    struct sr_buf response; /* a packed FailoverReadResponse, without revokes_caller */
-    struct sr_later_access access;
-    uint64_t started_ns;  /* monotonic */
-    uint64_t finished_ms; /* monotonic; 0: there has been no read */
+    struct sr_buf response;       /* a packed FailoverReadResponse, without revokes_caller */
+    _Atomic uint64_t finished_ms; /* monotonic; 0: there has been no read */
 };
 
 struct sr_node {
@@ -99,6 +98,9 @@ struct sr_node {
      * of them could block it (decision 0514). */
     struct sr_backup_read operator_read;
     struct sr_backup_read administrator_read;
+    pthread_mutex_t later_access_mutex;
+    struct sr_later_access later_access; /* what all of those reads have found */
+    atomic_bool is_step_reading; /* a step that needs its own read of the targets is running */
     struct sr_log_rate denied_steps;
     struct sr_log_rate ignored_successors;
     _Atomic(uint64_t) unverified_successor_ns; /* when one was last reported; monotonic; 0: never */

@@ -19,7 +19,8 @@
  * Separate mutexes keep slow work from delaying other calls. failover_mutex serializes the changes
  * of DIR/lineage, and is held during their I/O. lineage_mutex guards only the copy in memory, so
  * that its readers never wait for the disk. The mutex of a struct sr_backup_read is held while the
- * targets are read.
+ * targets are read. later_access_mutex guards what those reads have found, so that a step that
+ * needs no read never waits for one.
  */
 #include <inttypes.h>
 #include <stdio.h>
@@ -176,44 +177,21 @@ static int read_backups(struct sr_node *node, struct sr_backup_read *last, uint6
                                             .dir = &node->dir,
                                             .config = atomic_load(&node->shared_config),
                                             .committed_index = sr_store_applied_index(node->store),
-                                            .stopping = &node->stopping,
-                                            .known_access_rows = sr_buf_bytes(&last->access.rows)};
-    uint64_t started_ns = sr_clock_monotonic_ns();
+                                            .stopping = &node->stopping};
     SR_AUTO_PTR(sr_later_rows_free) struct sr_later_rows *later = NULL;
     SR_TRY(sr_later_rows_read(&options, &later, err));
     /* A stop cancels the reads, so healthy targets would be reported as losses. */
     if (node->stopping) {
         return sr_err_set(err, SR_AGAIN, "the node is stopping or restarting");
     }
+    pthread_mutex_lock(&node->later_access_mutex);
+    int status = sr_later_access_update(&node->later_access, node->store,
+                                        sr_buf_bytes(&later->access_rows), err);
+    pthread_mutex_unlock(&node->later_access_mutex);
+    SR_TRY(status);
     pack_later_rows(later, &last->response);
-    sr_later_access_close(&last->access);
-    last->access = SR_TAKE(later->access);
     last->run_id = run_id;
-    last->started_ns = started_ns;
     last->finished_ms = sr_clock_monotonic_ms();
-    return SR_OK;
-}
-
-/* Rejects a second certificate that the backups no longer accept. The step verifies its signature
- * later, and so also rejects a malformed one. */
-static int check_approver(struct sr_node *node, const struct sr_later_access *access,
-                          const Strongroom__Signature *approval, struct sr_err *err)
-{
-    const struct sr_config *config = atomic_load(&node->shared_config);
-    struct sr_tls_port *port = sr_certificates_port(node->certificates, SR_PORT_CLIENT);
-    uint8_t key[SR_KEY_FINGERPRINT_BYTES] = {0};
-    (void)sr_tls_signer_key(approval, key);
-    if (sr_later_access_revokes(access, approval->name, sr_tls_signer_revocation_id(port, approval),
-                                key)) {
-        return sr_err_set(err, SR_KEY,
-                          "the backups show that the second certificate has been revoked, or that "
-                          "its name is bound to another key");
-    }
-    if (access->has_policy && !may_approve(config, &access->policy, approval->name)) {
-        return sr_err_set(
-            err, SR_KEY,
-            "the backups show that the second certificate is not that of an administrator");
-    }
     return SR_OK;
 }
 
@@ -233,8 +211,10 @@ int sr_node_read_backups(void *arg, const struct sr_failover_read_call *call, st
     /* The stored response is independent of the caller. Protobuf merges two packed messages in a
      * row into one, so the caller's own field is appended. */
     if (status == SR_OK) {
-        own.revokes_caller = sr_later_access_revokes(&last->access, call->actor,
+        pthread_mutex_lock(&node->later_access_mutex);
+        own.revokes_caller = sr_later_access_revokes(&node->later_access, call->actor,
                                                      call->revocation_id, call->key_fingerprint);
+        pthread_mutex_unlock(&node->later_access_mutex);
         sr_buf_append(out, last->response.data, last->response.size);
         sr_message_append(out, &own.base);
     }
@@ -242,13 +222,67 @@ int sr_node_read_backups(void *arg, const struct sr_failover_read_call *call, st
     return status;
 }
 
+/* ---- Who may take part ---- */
+
+/* Whether the backups revoke the certificate of @signature, which may be NULL. The step verifies
+ * the signature later, and so also rejects a malformed one. */
+static bool is_signer_revoked(struct sr_node *node, const Strongroom__Signature *signature)
+{
+    if (signature == NULL) {
+        return false;
+    }
+    struct sr_tls_port *port = sr_certificates_port(node->certificates, SR_PORT_CLIENT);
+    uint8_t key[SR_KEY_FINGERPRINT_BYTES] = {0};
+    (void)sr_tls_signer_key(signature, key);
+    return sr_later_access_revokes(&node->later_access, signature->name,
+                                   sr_tls_signer_revocation_id(port, signature), key);
+}
+
+/* Returns why the backups no longer accept one of the certificates of @call, or NULL. The caller
+ * holds later_access_mutex. */
+static const char *reason_to_deny(struct sr_node *node, const struct sr_failover_call *call)
+{
+    const struct sr_later_access *access = &node->later_access;
+    const Strongroom__Promotion *decision = call->request->decision;
+    const Strongroom__Signature *approval = call->request->approval;
+    if (sr_later_access_revokes(access, call->actor, call->revocation_id, call->key_fingerprint)) {
+        return "this certificate has been revoked, or that its name is bound to another key";
+    }
+    if (is_signer_revoked(node, approval)) {
+        return "the second certificate has been revoked, or that its name is bound to another key";
+    }
+    if (approval != NULL && access->has_policy &&
+        !may_approve(atomic_load(&node->shared_config), &access->policy, approval->name)) {
+        return "the second certificate is not that of an administrator";
+    }
+    /* A run continues the proposal of another operator, and so could pass on that of a thief. */
+    if (call->method == SR_FAILOVER_DETACH && decision != NULL &&
+        is_signer_revoked(node, decision->signature)) {
+        return "the certificate that began this promotion has been revoked: use --cancel, and "
+               "promote again";
+    }
+    return NULL;
+}
+
+/* Checks @call against all that the reads so far have found. */
+static int check_signers(struct sr_node *node, const struct sr_failover_call *call,
+                         struct sr_err *err)
+{
+    pthread_mutex_lock(&node->later_access_mutex);
+    int status =
+        sr_later_access_update(&node->later_access, node->store, (struct sr_bytes){0}, err);
+    const char *reason = status == SR_OK ? reason_to_deny(node, call) : NULL;
+    pthread_mutex_unlock(&node->later_access_mutex);
+    return reason != NULL ? sr_err_set(err, SR_KEY, "the backups show that %s", reason) : status;
+}
+
 /* No promotion is decided unless its source, the first voter, has stored the proposal. So only the
- * source checks a proposal, and it has usually just read the backups for the command. If the others
- * did too, a slow target would make them miss the time in which they can become voters.
+ * source reads the backups for a proposal, and it has usually just done that for the command. If
+ * the others did too, a slow target would make them miss the time in which they can become voters.
  *
  * A cancellation has no source, and an approval can be added to a later call, which the source need
- * not see. Every standby therefore checks those. */
-static bool needs_backups(const struct sr_node *node, const struct sr_failover_call *call)
+ * not see. Every standby therefore reads the backups for those. */
+static bool needs_recent_read(const struct sr_node *node, const struct sr_failover_call *call)
 {
     const Strongroom__Promotion *decision = call->request->decision;
     if (call->method == SR_FAILOVER_DETACH && decision != NULL) {
@@ -257,53 +291,43 @@ static bool needs_backups(const struct sr_node *node, const struct sr_failover_c
     return decision == NULL || call->request->approval != NULL;
 }
 
-/* Whether only a read that starts after the call has arrived is good enough for it. An approval can
- * stop a running cluster, and lets a minority decide, which may lack even a witnessed change. The
- * targets are then the only witnesses, so an earlier read would accept a signer whose removal was
- * reported as complete. A Detach decides nothing, and must be quick (see needs_backups). */
+/* Whether @call needs a read of its own. An approval can stop a running cluster, and lets a
+ * minority decide, which may lack even a witnessed change. The targets are then the only witnesses,
+ * so an earlier read would accept a signer whose removal was reported as complete. A Detach decides
+ * nothing, and must be quick (see needs_recent_read). */
 static bool needs_new_read(const struct sr_failover_call *call)
 {
     return call->request->approval != NULL && call->method != SR_FAILOVER_DETACH;
 }
 
-static int check_signers(struct sr_node *node, const struct sr_later_access *access,
-                         const struct sr_failover_call *call, struct sr_err *err)
+static bool is_recent(const struct sr_backup_read *last)
 {
-    const Strongroom__Signature *approval = call->request->approval;
-    if (sr_later_access_revokes(access, call->actor, call->revocation_id, call->key_fingerprint)) {
-        return sr_err_set(err, SR_KEY,
-                          "the backups show that this certificate has been revoked, or that its "
-                          "name is bound to another key");
-    }
-    return approval != NULL ? check_approver(node, access, approval, err) : SR_OK;
+    uint64_t finished_ms = last->finished_ms;
+    return finished_ms != 0 && sr_clock_monotonic_ms() - finished_ms <= BACKUP_READ_AGE_MS_MAX;
 }
 
-/* Rejects a call with SR_KEY if the backups no longer accept one of its certificates.
- *
- * Standbys that were cut off can have missed the response to a theft: a revocation, a binding of
- * the name to a new key, or the removal of an administrator (decision 0514). The command checks
- * that too, but a thief need not use the command. */
+/* Rejects a call with SR_KEY if the backups no longer accept one of its certificates
+ * (node/failover/later_access.h). The command checks that too, but a thief need not use the
+ * command. */
 static int check_backups(struct sr_node *node, const struct sr_failover_call *call,
                          struct sr_err *err)
 {
     struct sr_backup_read *last = &node->operator_read;
-    if (!needs_backups(node, call)) {
-        return SR_OK;
+    /* The caller takes any error in @err for the result, and this one may not be final. */
+    int status = check_signers(node, call, &(struct sr_err){0});
+    /* A denial needs a recent read, because the backups may have reinstated the signer. But it
+     * needs no new one. A call can time out while the targets are read, and if each retry read them
+     * again, the command would never learn why it fails. */
+    bool needs_new = status == SR_OK && needs_new_read(call);
+    bool needs_recent = status == SR_KEY || needs_recent_read(node, call);
+    if (needs_new || (needs_recent && !is_recent(last))) {
+        pthread_mutex_lock(&last->mutex);
+        /* Another read may have finished while this call waited for the mutex. */
+        status = needs_new || !is_recent(last) ? read_backups(node, last, 0, err) : SR_OK;
+        pthread_mutex_unlock(&last->mutex);
+        SR_TRY(status);
     }
-    uint64_t arrived_ns = sr_clock_monotonic_ns();
-    pthread_mutex_lock(&last->mutex);
-    uint64_t read_ms = last->finished_ms;
-    bool is_recent = read_ms != 0 && sr_clock_monotonic_ms() - read_ms <= BACKUP_READ_AGE_MS_MAX;
-    bool is_enough = is_recent && (!needs_new_read(call) || last->started_ns > arrived_ns);
-    /* A recent read is always enough for a denial. A call can time out while the targets are read,
-     * and if each retry read them again, the command would never learn why it fails. */
-    int status = is_recent ? check_signers(node, &last->access, call, err) : SR_OK;
-    if (status == SR_OK && !is_enough) {
-        status = read_backups(node, last, 0, err);
-        status = status == SR_OK ? check_signers(node, &last->access, call, err) : status;
-    }
-    pthread_mutex_unlock(&last->mutex);
-    return status;
+    return check_signers(node, call, err);
 }
 
 /* ---- Steps ---- */
@@ -371,10 +395,9 @@ static void report(struct sr_node *node, const char *operation, const char *mess
     sr_node_audit(node, operation, detail);
 }
 
-int sr_node_failover(void *arg, const struct sr_failover_call *call, const sr_failover_status *own,
-                     struct sr_err *err)
+static int check_and_run_step(struct sr_node *node, const struct sr_failover_call *call,
+                              const sr_failover_status *own, struct sr_err *err)
 {
-    struct sr_node *node = arg;
     /* This can be slow, so it runs before the mutex is taken. Its failure does not return at once,
      * because the denial must be reported, and the rate limit for that needs the mutex. */
     int status = check_backups(node, call, err);
@@ -403,6 +426,23 @@ int sr_node_failover(void *arg, const struct sr_failover_call *call, const sr_fa
         sem_post(&node->wake);
     }
     return SR_OK;
+}
+
+int sr_node_failover(void *arg, const struct sr_failover_call *call, const sr_failover_status *own,
+                     struct sr_err *err)
+{
+    struct sr_node *node = arg;
+    if (!needs_new_read(call)) {
+        return check_and_run_step(node, call, own, err);
+    }
+    /* The command repeats a call that has timed out, perhaps on another event loop. If the repeats
+     * waited for their turn, each would read the targets again, and delay the next step. */
+    if (atomic_exchange(&node->is_step_reading, true)) {
+        return sr_err_set(err, SR_AGAIN, "the node is reading the backups for an earlier call");
+    }
+    int status = check_and_run_step(node, call, own, err);
+    atomic_store(&node->is_step_reading, false);
+    return status;
 }
 
 /* ---- A successor ---- */

@@ -21,6 +21,7 @@
 #include "base/check.h"
 #include "base/log.h"
 #include "node/config/backup.h"
+#include "node/failover/later_access.h"
 #include "proto/generation.h"
 #include "proto/level.h"
 #include "proto/lineage.h"
@@ -85,104 +86,6 @@ static void limit_size(struct sr_later_rows *later)
         sr_control_changes_close(&later->changes);
         add_loss(later, SR_LOSS(TOO_MANY_CHANGES, NULL));
     }
-}
-
-/* ---- Who may promote ---- */
-
-/* Lists the certificates and identities that @rows revoke. A row without a value records a
- * deletion, and revokes nothing. The first byte of a row's ID is its kind. review_rows has
- * validated the values, so no revocation is skipped as malformed. */
-static void list_revoked(struct sr_bytes rows, struct sr_later_access *access)
-{
-    struct sr_reader reader = sr_reader_of(rows.data, rows.size);
-    struct sr_control_row row;
-    SR_AUTO(sr_arena_close) struct sr_arena arena;
-    sr_arena_init(&arena, SR_UNPACK_BYTES_MAX);
-    while (sr_control_row_read(&reader, &row)) {
-        Strongroom__ControlValue *value = NULL;
-        sr_arena_reset(&arena);
-        bool is_name = row.id[0] == SR_CONTROL_KIND(REVOKED_IDENTITY);
-        if ((!is_name && row.id[0] != SR_CONTROL_KIND(REVOCATION)) || row.value.size == 0 ||
-            sr_control_value_unpack(&row, &arena, &value, &(struct sr_err){0}) != SR_OK) {
-            continue;
-        }
-        if (is_name) {
-            struct sr_identity_rule *rule = &access->identities.list[access->identities.count++];
-            (void)snprintf(rule->name, sizeof(rule->name), "%s", value->revoked_identity->name);
-            rule->revocation = SR_API_IDENTITY_REVOKED;
-        } else {
-            sr_buf_append_u64(&access->revoked, value->revocation);
-        }
-    }
-}
-
-/* Sets @ret to the rows that decide who may promote, and that the standby lacks. These are the
- * ones among @newer, and those that an earlier read has found. Without the latter, a thief would
- * only have to repeat a call until a target fails once. */
-static int collect_access_rows(const struct sr_later_rows_options *options, struct sr_bytes newer,
-                               struct sr_buf *ret, struct sr_err *err)
-{
-    SR_AUTO(sr_buf_wipe) struct sr_buf unseen = {0};
-    SR_AUTO(sr_control_changes_close) struct sr_control_changes kept = {0};
-    /* The standby may have caught up since the earlier read, and its log may have reversed such a
-     * change. So the rows that this read has not found are compared with the store again. */
-    sr_control_newer(newer, options->known_access_rows, &unseen);
-    SR_TRY(sr_control_changes_select(options->store, sr_buf_bytes(&unseen), &kept, err));
-    *ret = SR_TAKE(kept.rows);
-    struct sr_reader reader = sr_reader_of(newer.data, newer.size);
-    for (struct sr_control_row row; sr_control_row_read(&reader, &row);) {
-        if (row.id[0] == SR_CONTROL_KIND(POLICY) || row.id[0] == SR_CONTROL_KIND(REVOCATION) ||
-            row.id[0] == SR_CONTROL_KIND(REVOKED_IDENTITY)) {
-            sr_control_row_pack(&row, ret);
-        }
-    }
-    sr_control_merge(ret);
-    return SR_OK;
-}
-
-/* Derives the rest of @ret from its rows. They are newer than the standby's, so a policy among them
- * replaces its own. */
-static void find_access(struct sr_later_access *ret)
-{
-    struct sr_bytes rows = sr_buf_bytes(&ret->rows);
-    struct sr_identity_rules *rules = &ret->identities;
-    ret->has_policy = sr_control_later_policy(rows, &(struct sr_control_stamp){0}, &ret->policy);
-    size_t bindings = ret->has_policy ? ret->policy.cluster.public_keys_count : 0;
-    size_t capacity = bindings + 1; /* the spare element avoids an empty allocation */
-    struct sr_reader reader = sr_reader_of(rows.data, rows.size);
-    for (struct sr_control_row row; sr_control_row_read(&reader, &row);) {
-        capacity += row.id[0] == SR_CONTROL_KIND(REVOKED_IDENTITY);
-    }
-    rules->list = sr_calloc(capacity, sizeof(*rules->list));
-    for (size_t i = 0; i < bindings; i++) {
-        /* Unpacking the policy has checked them. */
-        sr_check(
-            sr_binding_parse(ret->policy.cluster.public_keys[i], &rules->list[rules->count++]));
-    }
-    list_revoked(rows, ret);
-    sr_identity_rules_sort(rules);
-}
-
-bool sr_later_access_revokes(const struct sr_later_access *access, const char *name,
-                             uint64_t revocation_id,
-                             const uint8_t key_fingerprint[SR_KEY_FINGERPRINT_BYTES])
-{
-    struct sr_reader reader = sr_reader_of(access->revoked.data, access->revoked.size);
-    while (sr_reader_left(&reader) > 0) {
-        if (sr_read_u64(&reader) == revocation_id) {
-            return true;
-        }
-    }
-    return sr_identity_check(&access->identities, name, key_fingerprint) != SR_API_NONE;
-}
-
-void sr_later_access_close(struct sr_later_access *access)
-{
-    sr_buf_wipe(&access->rows);
-    sr_buf_close(&access->revoked);
-    sr_identity_rules_close(&access->identities);
-    sr_policy_close(&access->policy);
-    *access = (struct sr_later_access){0};
 }
 
 /* ---- Targets ---- */
@@ -351,9 +254,7 @@ int sr_later_rows_read(const struct sr_later_rows_options *options, struct sr_la
                                      err));
     /* This precedes the limit, so that a revoked certificate is denied even if the rows are
      * dropped. */
-    SR_TRY(collect_access_rows(options, sr_buf_bytes(&(*ret)->changes.rows), &(*ret)->access.rows,
-                               err));
-    find_access(&(*ret)->access);
+    sr_later_access_filter(sr_buf_bytes(&(*ret)->changes.rows), &(*ret)->access_rows);
     limit_size(*ret);
     return SR_OK;
 }
@@ -376,7 +277,7 @@ void sr_later_rows_free(struct sr_later_rows *later)
 {
     if (later != NULL) {
         sr_control_changes_close(&later->changes);
-        sr_later_access_close(&later->access);
+        sr_buf_wipe(&later->access_rows);
         sr_free(later);
     }
 }

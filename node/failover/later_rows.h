@@ -36,8 +36,6 @@ struct sr_later_rows_options {
     uint64_t committed_index;
     /* Optional. It keeps a shutdown from waiting for slow targets, which then become losses. */
     const atomic_bool *stopping;
-    /* Optional: the rows of an earlier read's sr_later_access. They count only for the new one. */
-    struct sr_bytes known_access_rows;
 };
 
 /* A reason why rows may be missing, as in FailoverLoss. The operator consents to the text, so that
@@ -45,16 +43,6 @@ struct sr_later_rows_options {
 struct sr_later_loss {
     char text[SR_ERR_TEXT_MAX];
     char detail[SR_ERR_TEXT_MAX];
-};
-
-/* Whom the rows no longer accept. Such a certificate must not promote the standbys, although their
- * own state still accepts it. Zeroed, it rejects no one. */
-struct sr_later_access {
-    struct sr_buf rows;                  /* a merged list, from which the rest is derived */
-    struct sr_buf revoked;               /* revocation IDs (node/net/tls_revoked.h), each a u64 */
-    struct sr_identity_rules identities; /* the revoked names, and the bindings of the policy */
-    bool has_policy;                     /* the rows have a later policy than the standby */
-    struct sr_policy policy;
 };
 
 struct sr_later_rows {
@@ -72,7 +60,8 @@ struct sr_later_rows {
     int64_t parent_revision; /* likewise, but only in the backups of the standby's own cluster */
     uint64_t parent_index;   /* the log entry at which those backups end */
     uint64_t parent_term;
-    struct sr_later_access access; /* it is complete even if the rows were too many */
+    /* Those that decide who may promote (later_access.h), even if the rows were too many. */
+    struct sr_buf access_rows;
     /* There is space for one loss for each target of each policy, one for too many policies, and
      * one for too many rows, so none is omitted. */
     struct sr_later_loss losses[SR_PROMOTION_LOSSES_MAX];
@@ -105,12 +94,5 @@ struct sr_failover_read_call {
     uint64_t revocation_id;
     uint8_t key_fingerprint[SR_KEY_FINGERPRINT_BYTES];
 };
-
-/* Whether @access revokes the certificate or its name, or binds that name to other keys. */
-bool sr_later_access_revokes(const struct sr_later_access *access, const char *name,
-                             uint64_t revocation_id,
-                             const uint8_t key_fingerprint[SR_KEY_FINGERPRINT_BYTES]);
-/* Frees the contents of @access, and zeroes it. */
-void sr_later_access_close(struct sr_later_access *access);
 
 #endif

@@ -344,8 +344,9 @@ static struct sr_failover_step propose(const struct plan *plan, struct sr_status
 }
 
 /* Whether this run can continue the proposal of the @latest round, because that has the same
- * voters, and a source that is still valid. The nodes reject another operator's proposal if that
- * certificate was revoked since. So one that has reached no majority by the deadline is
+ * voters, and a source that is still valid. It must also be of the same kind, or the audit log
+ * would misstate whether the promotion was forced. The nodes reject another operator's proposal if
+ * that certificate was revoked since. So one that has reached no majority by the deadline is
  * abandoned. */
 static bool can_join(const struct plan *plan, const sr_failover_status *latest,
                      const struct sr_statuses *voters)
@@ -355,7 +356,8 @@ static bool can_join(const struct plan *plan, const sr_failover_status *latest,
         sr_statuses_proposing(&plan->view.acceptors, latest->round, proposal);
     return proposal != NULL && proposal->n_voters == voters->count &&
            (proposal->rehearsal != 0) == plan->run->is_rehearsal &&
-           sr_decision_fits(proposal, voters) && (!is_late(plan) || are_enough(plan, stored.count));
+           (proposal->forced != 0) == plan->run->force && sr_decision_fits(proposal, voters) &&
+           (!is_late(plan) || are_enough(plan, stored.count));
 }
 
 /* Returns the next call of a promotion. Only the source gets the Promote call, and the others

@@ -69,14 +69,14 @@ def start_standbys(site):
     wait_for(lambda: "running cluster" not in (dry_run(site)["obstacle"] or ""), "the last heartbeat to time out")
 
 
-def promote(site, *options):
-    return site.cluster.strongroom("cluster", "promote", *options, client="failover", check=False)
+def promote(site, *options, client="failover"):
+    return site.cluster.strongroom("cluster", "promote", *options, client=client, check=False)
 
 
-def promote_without_later_writes(site):
+def promote_without_later_writes(site, client="failover"):
     """Accepts that loss. A standby that has restarted may have it only because it has not applied its whole log."""
-    done = promote(site)
-    return promote(site, "--accept", digest_of(done, LATER_WRITES)) if losses(done) else done
+    done = promote(site, client=client)
+    return promote(site, "--accept", digest_of(done, LATER_WRITES), client=client) if losses(done) else done
 
 
 def dry_run(site):
@@ -529,6 +529,21 @@ def test_a_standby_remembers_a_removal_when_the_target_becomes_unreadable(site):
         failover.call(standby, "Detach", decision, approver="app")
 
 
+def test_a_standby_remembers_what_the_dry_run_of_an_administrator_has_read(site):
+    [standby] = site.standbys
+    site.run()
+    stop_standbys(site)
+    site.cluster.apply_policy({"cluster.administrators": ["app", "successor"]})
+    back_up_changes(site.cluster)
+    site.first.kill()
+    standby.start()
+    failover.wait_leaderless([standby])
+    with standby.channel(client="app") as administrator:
+        assert read_backups(administrator, run_id=1).result().rows > 0
+    with unreachable(site.target), pytest.raises(grpc.RpcError, match="not that of an administrator"):
+        failover.call(standby, "Detach", failover.new_decision([standby]), approver="root")
+
+
 def test_a_standby_forgets_a_removal_that_its_log_has_reversed(site):
     [standby] = site.standbys
     miss_policy(site, {"cluster.administrators": ["app", "successor"]})
@@ -551,6 +566,51 @@ def test_an_operator_whom_the_backups_revoke_cannot_cancel(site):
     done = site.cluster.strongroom("takeover", "promote", "--cancel", client="approver", check=False)
     assert done.returncode != 0 and "has been revoked" in done.stderr
     assert failover.step(standby, "Status").detached
+
+
+@pytest.mark.parametrize("site", [3], indirect=True)
+def test_a_cancellation_ends_the_part_of_an_operator_whom_the_backups_revoke(site):
+    cluster = site.cluster
+    failover.second_certificate(cluster)
+    site.run()
+    stop_standbys(site)
+    unwitnessed(cluster, "identity revoke failover")
+    back_up_changes(cluster)
+    site.first.kill()
+    start_standbys(site)
+    source, *others = voters = sorted(site.standbys, key=lambda node: -failover.step(node, "Status").last_index)
+    stolen = failover.new_decision(voters)
+    for node in others:  # they have not read the backups yet
+        failover.call(node, "Detach", stolen)
+    with pytest.raises(grpc.RpcError, match="this certificate has been revoked"):
+        failover.call(source, "Decide", stolen)
+
+    denied = promote_without_later_writes(site, client="approver").stderr
+    assert "the certificate that began this promotion has been revoked: use --cancel" in denied
+    failover.promote(cluster, "--cancel", client="approver")
+    for node in others:
+        with pytest.raises(grpc.RpcError, match="this certificate has been revoked"):
+            failover.call(node, "Detach", stolen, round=9)
+    promoted = failover.promote(cluster, client="approver")
+    assert promoted["voters"] == 3 and int(promoted["cluster"], 16) != stolen.cluster_id
+
+
+def test_an_approved_run_outlasts_a_target_that_is_slower_than_its_calls(site):
+    cluster, [standby] = site.cluster, site.standbys
+    # Each read of this target fails after 3 s, and the command abandons a step after 2.5 s.
+    slow = {"name": "slow", "url": "s3://bucket", "region": "lost", "credentials_command": "sleep 3"}
+    site.first.backup["targets"].append(slow)  # all nodes share this section
+    for node in site.nodes:
+        node.write_config()
+    cluster.start()
+    wait_for(site.first.policy_version, "the policy, which the backup must include")
+    back_up_changes(cluster, slice(1))
+    failover.replicate(cluster)
+    site.first.kill()
+    failover.wait_leaderless([standby])
+    failover.call(standby, "Detach", failover.new_decision([standby]), approver="approver")
+    assert failover.promote(cluster, "--cancel", "--i-know-they-are-gone") == {"attached": 1}
+    assert failover.promote(cluster, "--force", loss=UNREACHABLE_TARGET)["source"] == standby.name
 
 
 def test_a_loss_after_the_consent_is_reported(site):

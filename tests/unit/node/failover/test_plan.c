@@ -158,6 +158,21 @@ static void a_promotion_needs_a_majority_and_no_leader(void **state)
     assert_rejected(&fixture, "is the primary");
 }
 
+static void a_run_without_force_does_not_continue_a_forced_proposal(void **state)
+{
+    struct fixture fixture;
+    struct sr_position position = {2, 9, 2, 9, 2};
+    (void)state;
+    init(&fixture);
+    respond(&fixture, 2, position);
+    respond(&fixture, 3, position);
+    fixture.run.force = true;
+    assert_true(run_step(&fixture, SR_FAILOVER_DETACH, 3)->forced);
+    fixture.run.force = false;
+    assert_false(run_step(&fixture, SR_FAILOVER_DETACH, 0)->forced);
+    assert_false(run_step(&fixture, SR_FAILOVER_DECIDE, 0)->forced);
+}
+
 static void the_standbys_of_all_regions_count_even_if_only_a_voter_knows_them(void **state)
 {
     struct fixture fixture;
@@ -311,6 +326,7 @@ int main(void)
         cmocka_unit_test(the_most_advanced_log_is_the_source),
         cmocka_unit_test(a_later_term_that_may_lack_an_applied_entry_is_no_source),
         cmocka_unit_test(a_promotion_needs_a_majority_and_no_leader),
+        cmocka_unit_test(a_run_without_force_does_not_continue_a_forced_proposal),
         cmocka_unit_test(the_standbys_of_all_regions_count_even_if_only_a_voter_knows_them),
         cmocka_unit_test(a_member_that_cannot_detach_is_left_out_of_a_majority),
         cmocka_unit_test(a_survivor_of_the_primary_region_refers_to_the_other),
