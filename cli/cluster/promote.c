@@ -123,7 +123,7 @@ static int call_members(struct promote *promote, const struct sr_failover_step *
         struct survey_peer *peer =
             survey_peer(&promote->survey, step->members.of[i]->header->member_id);
         peer->remote.timeout_ms = STEP_TIMEOUT_MS;
-        peer->was_told_to_attach |= step->method == SR_FAILOVER_ATTACH;
+        peer->was_sent_attach |= step->method == SR_FAILOVER_ATTACH;
         if (survey_call(&peer->remote, methods[step->method], &step->request.base, &peer->err) !=
             NULL) {
             continue;
@@ -298,7 +298,7 @@ static void report_cancel(const struct promote *promote)
     size_t attached = 0;
     for (size_t i = 0; i < promote->survey.count; i++) {
         const struct survey_peer *peer = &promote->survey.peers[i];
-        attached += peer->was_told_to_attach && peer->status != NULL && !peer->status->detached;
+        attached += peer->was_sent_attach && peer->status != NULL && !peer->status->detached;
     }
     survey_warn_of_missing(&promote->survey, ". Run the command again when it returns");
     output_result(json_pack("{sI}", "attached", (json_int_t)attached),

@@ -30,7 +30,7 @@ struct survey_peer {
     /* It is another member, and has failed once. It is not called again, because a lost region
      * would delay each survey by the timeout. */
     bool is_skipped;
-    bool was_told_to_attach; /* the survey's user has sent it an Attach, with whatever result */
+    bool was_sent_attach; /* the survey's user has sent it an Attach, with whatever result */
     struct sr_remote remote;
     const sr_failover_status *status; /* NULL: no response in the last survey; see err */
     struct sr_err err;
