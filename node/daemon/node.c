@@ -484,7 +484,9 @@ static void stop_repair_task(struct sr_node *node)
 static void close_backup_read(struct sr_backup_read *last)
 {
     pthread_mutex_destroy(&last->mutex);
-    sr_buf_close(&last->response);
+    for (size_t i = 0; i < SR_BACKUP_READ_RUNS_MAX; i++) {
+        sr_buf_close(&last->results[i].response);
+    }
 }
 
 void sr_node_stop(struct sr_node *node)

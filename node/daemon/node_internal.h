@@ -32,13 +32,20 @@
 
 #define LOOPS_MAX 8
 
-/* The last read of the backup targets for a promotion. Its result is kept, because a call can time
- * out before that is ready. */
+/* How many concurrent runs of a promotion can each keep a result. With only one, two operators
+ * would replace each other's, and neither might ever get it. */
+#define SR_BACKUP_READ_RUNS_MAX 8
+
+/* The last reads of the backup targets for a promotion. Their results are kept, because a call can
+ * time out before its result is ready. */
 struct sr_backup_read {
     pthread_mutex_t mutex; /* held while the targets are read */
-    uint64_t run_id;
-    struct sr_buf response;       /* a packed FailoverReadResponse, without revokes_caller */
-    _Atomic uint64_t finished_ms; /* monotonic; 0: there has been no read */
+    struct sr_backup_read_result {
+        uint64_t run_id;        /* 0: unused */
+        struct sr_buf response; /* a packed FailoverReadResponse, without revokes_caller */
+    } results[SR_BACKUP_READ_RUNS_MAX];
+    size_t oldest;                /* the index of the result that the next one replaces */
+    _Atomic uint64_t finished_ms; /* of the last read, monotonic; 0: there has been none */
 };
 
 struct sr_node {

@@ -169,8 +169,9 @@ static void pack_later_rows(struct sr_later_rows *later, struct sr_buf *out)
     sr_message_append(out, &response.base);
 }
 
-/* Reads the targets, and replaces the result in @last. The caller holds its mutex. */
-static int read_backups(struct sr_node *node, struct sr_backup_read *last, uint64_t run_id,
+/* Reads the targets, and adds to what the node knows of the signers. On success, it replaces
+ * @response, unless that is NULL. The caller holds the mutex of @last. */
+static int read_backups(struct sr_node *node, struct sr_backup_read *last, struct sr_buf *response,
                         struct sr_err *err)
 {
     struct sr_later_rows_options options = {.store = node->store,
@@ -189,10 +190,32 @@ static int read_backups(struct sr_node *node, struct sr_backup_read *last, uint6
                                         sr_buf_bytes(&later->access_rows), err);
     pthread_mutex_unlock(&node->later_access_mutex);
     SR_TRY(status);
-    pack_later_rows(later, &last->response);
-    last->run_id = run_id;
+    if (response != NULL) {
+        pack_later_rows(later, response);
+    }
     last->finished_ms = sr_clock_monotonic_ms();
     return SR_OK;
+}
+
+/* Returns the result of the run @run_id, and reads the targets if there is none. The command's call
+ * can time out before they are read, and its retry has the same run ID. If that started over, it
+ * might never get a result. The caller holds the mutex of @last. NULL: see @err. */
+static const struct sr_backup_read_result *result_of_run(struct sr_node *node,
+                                                         struct sr_backup_read *last,
+                                                         uint64_t run_id, struct sr_err *err)
+{
+    for (size_t i = 0; run_id != 0 && i < SR_BACKUP_READ_RUNS_MAX; i++) {
+        if (last->results[i].run_id == run_id) {
+            return &last->results[i];
+        }
+    }
+    struct sr_backup_read_result *result = &last->results[last->oldest];
+    if (read_backups(node, last, &result->response, err) != SR_OK) {
+        return NULL;
+    }
+    result->run_id = run_id;
+    last->oldest = (last->oldest + 1) % SR_BACKUP_READ_RUNS_MAX;
+    return result;
 }
 
 int sr_node_read_backups(void *arg, const struct sr_failover_read_call *call, struct sr_buf *out,
@@ -203,23 +226,19 @@ int sr_node_read_backups(void *arg, const struct sr_failover_read_call *call, st
         call->is_operator ? &node->operator_read : &node->administrator_read;
     Strongroom__V1__FailoverReadResponse own = STRONGROOM__V1__FAILOVER_READ_RESPONSE__INIT;
     pthread_mutex_lock(&last->mutex);
-    /* The command's call can time out before the targets are read. Its retry has the same run ID,
-     * and gets the stored result. If it started over, it might never get one. The ID 0 is that of
-     * check_backups, and matches no run. */
-    bool is_known = call->run_id != 0 && call->run_id == last->run_id;
-    int status = is_known ? SR_OK : read_backups(node, last, call->run_id, err);
+    const struct sr_backup_read_result *result = result_of_run(node, last, call->run_id, err);
     /* The stored response is independent of the caller. Protobuf merges two packed messages in a
      * row into one, so the caller's own field is appended. */
-    if (status == SR_OK) {
+    if (result != NULL) {
         pthread_mutex_lock(&node->later_access_mutex);
         own.revokes_caller = sr_later_access_revokes(&node->later_access, call->actor,
                                                      call->revocation_id, call->key_fingerprint);
         pthread_mutex_unlock(&node->later_access_mutex);
-        sr_buf_append(out, last->response.data, last->response.size);
+        sr_buf_append(out, result->response.data, result->response.size);
         sr_message_append(out, &own.base);
     }
     pthread_mutex_unlock(&last->mutex);
-    return status;
+    return result != NULL ? SR_OK : err->status;
 }
 
 /* ---- Who may take part ---- */
@@ -238,12 +257,24 @@ static bool is_signer_revoked(struct sr_node *node, const Strongroom__Signature 
                                    sr_tls_signer_revocation_id(port, signature), key);
 }
 
+/* Whether @call passes on a proposal that no standby has accepted. An accepted one must be
+ * finished, even if its operator was revoked since. The statuses are not verified yet, but a caller
+ * who forges one could just as well sign the same proposal. */
+static bool has_open_proposal(const struct sr_failover_call *call)
+{
+    const sr_failover_request *request = call->request;
+    bool is_open = request->decision != NULL && call->method != SR_FAILOVER_PROMOTE;
+    for (size_t i = 0; is_open && i < request->n_statuses && i < SR_MEMBERS_MAX; i++) {
+        is_open = !sr_decision_equals(request->statuses[i]->accepted, request->decision);
+    }
+    return is_open;
+}
+
 /* Returns why the backups no longer accept one of the certificates of @call, or NULL. The caller
  * holds later_access_mutex. */
 static const char *reason_to_deny(struct sr_node *node, const struct sr_failover_call *call)
 {
     const struct sr_later_access *access = &node->later_access;
-    const Strongroom__Promotion *decision = call->request->decision;
     const Strongroom__Signature *approval = call->request->approval;
     if (sr_later_access_revokes(access, call->actor, call->revocation_id, call->key_fingerprint)) {
         return "this certificate has been revoked, or that its name is bound to another key";
@@ -256,8 +287,7 @@ static const char *reason_to_deny(struct sr_node *node, const struct sr_failover
         return "the second certificate is not that of an administrator";
     }
     /* A run continues the proposal of another operator, and so could pass on that of a thief. */
-    if (call->method == SR_FAILOVER_DETACH && decision != NULL &&
-        is_signer_revoked(node, decision->signature)) {
+    if (has_open_proposal(call) && is_signer_revoked(node, call->request->decision->signature)) {
         return "the certificate that began this promotion has been revoked: use --cancel, and "
                "promote again";
     }
@@ -323,7 +353,7 @@ static int check_backups(struct sr_node *node, const struct sr_failover_call *ca
     if (needs_new || (needs_recent && !is_recent(last))) {
         pthread_mutex_lock(&last->mutex);
         /* Another read may have finished while this call waited for the mutex. */
-        status = needs_new || !is_recent(last) ? read_backups(node, last, 0, err) : SR_OK;
+        status = needs_new || !is_recent(last) ? read_backups(node, last, NULL, err) : SR_OK;
         pthread_mutex_unlock(&last->mutex);
         SR_TRY(status);
     }

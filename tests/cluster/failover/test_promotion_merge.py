@@ -568,16 +568,51 @@ def test_an_operator_whom_the_backups_revoke_cannot_cancel(site):
     assert failover.step(standby, "Status").detached
 
 
+def miss_revocation(site, name):
+    """Revokes that identity while the standbys are down, and loses the voter."""
+    failover.second_certificate(site.cluster)
+    site.run()
+    stop_standbys(site)
+    unwitnessed(site.cluster, f"identity revoke {name}")
+    back_up_changes(site.cluster)
+    site.first.kill()
+    start_standbys(site)
+
+
+@pytest.mark.parametrize("is_accepted", [False, True])
+def test_only_an_accepted_proposal_of_a_revoked_operator_is_finished(site, is_accepted):
+    [standby] = site.standbys
+    miss_revocation(site, "failover")
+    assert standby.stop() == 0  # it forgets the revocation
+    with unreachable(site.target):
+        standby.start()
+        failover.wait_leaderless([standby])
+        stolen = failover.new_decision([standby])
+        failover.call(standby, "Detach", stolen, approver="app")
+        if is_accepted:
+            failover.call(standby, "Decide", stolen, approver="app")
+    if is_accepted:
+        assert int(failover.promote(site.cluster, client="approver")["cluster"], 16) == stolen.cluster_id
+    else:
+        assert "that began this promotion" in promote_without_later_writes(site, client="approver").stderr
+
+
+def test_concurrent_runs_each_keep_the_result_of_their_read(site):
+    [standby] = site.standbys
+    site.run()
+    failover.replicate(site.cluster)
+    site.first.kill()
+    with standby.channel(client="failover") as operator:
+        with unreachable(site.target):
+            assert read_backups(operator, run_id=1).result().losses
+        assert not read_backups(operator, run_id=2).result().losses
+        assert read_backups(operator, run_id=1).result().losses  # another read would have found none
+
+
 @pytest.mark.parametrize("site", [3], indirect=True)
 def test_a_cancellation_ends_the_part_of_an_operator_whom_the_backups_revoke(site):
     cluster = site.cluster
-    failover.second_certificate(cluster)
-    site.run()
-    stop_standbys(site)
-    unwitnessed(cluster, "identity revoke failover")
-    back_up_changes(cluster)
-    site.first.kill()
-    start_standbys(site)
+    miss_revocation(site, "failover")
     source, *others = voters = sorted(site.standbys, key=lambda node: -failover.step(node, "Status").last_index)
     stolen = failover.new_decision(voters)
     for node in others:  # they have not read the backups yet
