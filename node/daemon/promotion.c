@@ -258,8 +258,9 @@ static bool is_signer_revoked(struct sr_node *node, const Strongroom__Signature 
 }
 
 /* Whether @call passes on a proposal that no standby has accepted. An accepted one must be
- * finished, even if its operator was revoked since. The statuses are not verified yet, but a caller
- * who forges one could just as well sign the same proposal. */
+ * finished, even if its operator was revoked since. The statuses are not verified yet, so an
+ * operator who is not revoked could forge one, and finish a proposal that its signer has really
+ * made. That operator could also promote the same standbys with a proposal of their own. */
 static bool has_open_proposal(const struct sr_failover_call *call)
 {
     const sr_failover_request *request = call->request;

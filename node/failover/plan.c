@@ -317,6 +317,22 @@ static uint64_t round_for(const struct plan *plan, const Strongroom__Promotion *
     return round > 0 ? round : 1;
 }
 
+/* Moves the source of @decision, which may be NULL, to the front of @members. Only the source has
+ * read the backups, so only it may know that the signer of the proposal is revoked. Its denial must
+ * end the run before another member accepts, because an accepted proposal has to be finished. */
+static struct sr_statuses with_source_first(struct sr_statuses members,
+                                            const Strongroom__Promotion *decision)
+{
+    for (size_t i = 1; decision != NULL && i < members.count; i++) {
+        const sr_failover_status *member = members.of[i];
+        if (member->header->member_id == decision->voters[0]) {
+            members.of[i] = members.of[0];
+            members.of[0] = member;
+        }
+    }
+    return members;
+}
+
 /* Returns the next call toward @decision, which is NULL for a cancellation. The last call, which
  * executes it, goes to @executors. */
 static struct sr_failover_step propose(const struct plan *plan, struct sr_statuses members,
@@ -333,7 +349,8 @@ static struct sr_failover_step propose(const struct plan *plan, struct sr_status
     /* A majority is not enough here. The nodes compare the source with the final position of every
      * new voter, so all participants must have detached. */
     if (stored.count == members.count) {
-        return call(plan, SR_FAILOVER_DECIDE, without(&members, &accepted), round, decision);
+        return call(plan, SR_FAILOVER_DECIDE,
+                    with_source_first(without(&members, &accepted), decision), round, decision);
     }
     if (plan->run->progress.deadline_ms == 0) {
         plan->run->progress.deadline_ms = plan->now_ms + DETACH_WAIT_MS;

@@ -580,21 +580,27 @@ def miss_revocation(site, name):
 
 
 @pytest.mark.parametrize("is_accepted", [False, True])
+@pytest.mark.parametrize("site", [3], indirect=True)
 def test_only_an_accepted_proposal_of_a_revoked_operator_is_finished(site, is_accepted):
-    [standby] = site.standbys
     miss_revocation(site, "failover")
-    assert standby.stop() == 0  # it forgets the revocation
+    for node in site.standbys:
+        assert node.stop() == 0  # it forgets the revocation
     with unreachable(site.target):
-        standby.start()
-        failover.wait_leaderless([standby])
-        stolen = failover.new_decision([standby])
-        failover.call(standby, "Detach", stolen, approver="app")
+        for node in site.standbys:
+            node.start()
+        failover.wait_leaderless(site.standbys)
+        # Of equal logs, the source has the last, so that the command does not call it first by chance.
+        voters = sorted(site.standbys[::-1], key=lambda node: -failover.step(node, "Status").last_index)
+        stolen = failover.new_decision(voters)
+        for node in voters:
+            failover.call(node, "Detach", stolen, approver="app")
         if is_accepted:
-            failover.call(standby, "Decide", stolen, approver="app")
+            failover.call(voters[1], "Decide", stolen, approver="app")
     if is_accepted:
         assert int(failover.promote(site.cluster, client="approver")["cluster"], 16) == stolen.cluster_id
     else:
         assert "that began this promotion" in promote_without_later_writes(site, client="approver").stderr
+        assert not any(failover.step(node, "Status").accepted_round for node in voters)
 
 
 def test_concurrent_runs_each_keep_the_result_of_their_read(site):
