@@ -45,13 +45,13 @@ def measure_process(machine):
 def count_while_idle(life):
     """Returns the counters of requests and of listed entries for IDLE_S, right after a tested backup.
 
-    After a takeover, that backup makes each voter survey the objects of the superseded clusters once. They are listed by
-    cluster, and so count as "other". That is no idle work, so the measurement is repeated, but only once: surveys that
-    keep running must still show.
+    That backup makes each voter verify up to 4 MiB of audit segments, which here are all of them. After a takeover, it
+    also makes each survey the objects of the superseded clusters. They are listed by cluster, and so count as "other".
+    Neither is idle work, so the measurement is repeated, but only once: tasks that keep running must still show.
     """
     time.sleep(IDLE_S)
     requests, listed = life.storage.take_counts()
-    if listed["other"] == 0:
+    if listed["audit"] == listed["other"] == 0:
         return requests, listed
     time.sleep(IDLE_S)
     return life.storage.take_counts()
