@@ -249,9 +249,18 @@ def test_a_standby_forgets_a_removal_that_its_log_has_reversed(site):
     failover.replicate(site.cluster, [standby])
     site.first.kill()
     failover.wait_leaderless([standby])
+
+    def detach():
+        """The standby compares what it has read with its flushed state, so it denies this until its next flush."""
+        try:
+            return failover.call(standby, "Detach", failover.new_decision([standby]), approver="root").detached
+        except grpc.RpcError as error:
+            assert "not that of an administrator" in error.details()
+            return False
+
     with unreachable(site.target), standby.channel(client="failover") as operator:
         assert read_backups(operator, run_id=1).result().losses
-        assert failover.call(standby, "Detach", failover.new_decision([standby]), approver="root").detached
+        wait_for(detach, "the reinstated administrator to be accepted")
 
 
 def test_an_operator_whom_the_backups_revoke_cannot_cancel(site):
@@ -333,7 +342,7 @@ def test_a_cancellation_ends_the_part_of_an_operator_whom_the_backups_revoke(sit
 
 def test_an_approved_run_outlasts_a_target_that_is_slower_than_its_calls(site):
     cluster, [standby] = site.cluster, site.standbys
-    # Each read of this target fails after 3 s, and the command abandons a step after 2.5 s.
+    # Each read of this target takes at least 3 s to fail, and the command abandons a step after 2.5 s.
     slow = {"name": "slow", "url": "s3://bucket", "region": "lost", "credentials_command": "sleep 3"}
     site.first.backup["targets"].append(slow)  # all nodes share this section
     for node in site.nodes:
