@@ -143,14 +143,22 @@ kill_nodes() {
 
 has_revision() { [ "$(metric "$1" revision)" -ge "$2" ]; }
 
+# Succeeds if the target has the announcement and a heartbeat of the cluster with the ID $1.
+is_announced() { compgen -G "backups/generations/*-$1" && compgen -G "backups/heartbeats/*-$1-*"; }
+
 tour_promotion() {
+    local promoted_cluster
     step "Lose the region east. Promote the standbys in the region west, and carry on."
     eventually "the standby" has_revision 4 "$(metric "$(leader)" revision)"
     kill_nodes "n1, n2, and n3" 1 2 3
     check 0 'region west serves.*of cluster' 'strongroom takeover promote --profile failover | head -n 3'
     [[ $output =~ of\ cluster\ ([0-9a-f]+) ]] && first_cluster=${BASH_REMATCH[1]}
+    [[ $output =~ as\ cluster\ ([0-9a-f]+) ]] && promoted_cluster=${BASH_REMATCH[1]}
     check 0 '^penicillin$' 'strongroom get person/4711/allergy --profile nurse'
     check 0 '' 'strongroom put person/4711/ward 12 --profile nurse'
+    # A promoted cluster serves before it has stored anything at the target, for up to about a second. If the next step
+    # destroyed it that early, the restore could not know of it, and would list no loss.
+    eventually "the announcement of the promoted cluster" is_announced "$promoted_cluster"
 }
 
 tour_restore() {
