@@ -319,7 +319,8 @@ static uint64_t round_for(const struct plan *plan, const Strongroom__Promotion *
 
 /* Moves the source of @decision, which may be NULL, to the front of @members. Only the source has
  * read the backups, so only it may know that the signer of the proposal is revoked. Its denial must
- * end the run before another member accepts, because an accepted proposal has to be finished. */
+ * end the run before another member accepts, because an accepted proposal has to be finished. This
+ * does not achieve that if the denial arrives after the call's timeout (docs/release-tests.md). */
 static struct sr_statuses with_source_first(struct sr_statuses members,
                                             const Strongroom__Promotion *decision)
 {
