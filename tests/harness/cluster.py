@@ -339,7 +339,7 @@ class Node:
         self.process = None
         # While a node opens a database, such as that of a restore test, lock.mdb is a link to one of its file descriptors. A kill
         # at that moment leaves it dangling, and a test that copies or reads all files would then fail by chance.
-        # maintenance/test_lock_link.py shows that the programs tolerate such a link.
+        # repair/test_lock_link.py shows that the programs tolerate such a link.
         for folder, _, files in os.walk(self.data_dir):  # Path.rglob skips a dangling link in Python 3.11
             if "lock.mdb" in files:
                 os.unlink(os.path.join(folder, "lock.mdb"))
