@@ -33,8 +33,8 @@ struct sr_stream_events {
     /* The handshake has completed, and the peer's certificate is verified. */
     void (*on_open)(void *arg, struct sr_stream *stream);
     void (*on_data)(void *arg, struct sr_stream *stream, const uint8_t *data, size_t size);
-    /* Called when the pending data of a partially sent flush has dropped to SR_STREAM_LOW_BYTES, so
-     * that the owner can write more. May be NULL. */
+    /* Called after any flush that has left data pending, once that has dropped to
+     * SR_STREAM_LOW_BYTES, so that the owner can write more. May be NULL. */
     void (*on_drain)(void *arg, struct sr_stream *stream);
     /* @reason->status: SR_OK for a clean close by either side, SR_NETWORK, SR_REJECTED (TLS; the
      * text names the failed check), SR_TIMEOUT (handshake). The stream is freed on return. */

@@ -65,7 +65,7 @@ struct sr_stream {
     bool is_resume_due;      /* the timer resumes, so that no callback runs within a call */
     bool is_writing;         /* a uv_write is sending in_flight */
     bool is_flush_due;       /* flush was called while is_writing */
-    bool is_drain_pending;   /* the socket did not take everything: on_drain will follow */
+    bool is_drain_pending;   /* a flush has left data pending: on_drain will follow */
     bool is_broken;          /* writing failed */
     bool is_tls_failed;      /* no further records may be written */
     bool is_shut;            /* our FIN is queued */

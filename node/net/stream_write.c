@@ -8,6 +8,9 @@
  * A flush encrypts all of plain and offers it to the socket in one call. What the socket does not
  * accept moves to in_flight. While that is being sent, further flushes are deferred, so they also
  * combine into few records.
+ *
+ * Every flush that leaves data pending, because it was deferred or sent in part, is followed by
+ * on_drain. An owner that has stopped at its limit has no other signal to continue.
  */
 #include <limits.h>
 #include <openssl/err.h>
@@ -162,6 +165,10 @@ void sr_stream_flush(struct sr_stream *stream)
     }
     if (stream->is_writing) {
         stream->is_flush_due = true;
+        /* on_drain may already have been called for the write in progress, if little of it was
+         * left. If the socket then accepts all of this flush, nothing else would set the flag, and
+         * an owner with more to send would wait forever. */
+        stream->is_drain_pending = true;
         return;
     }
     if (!encrypt_plain(stream)) {
