@@ -348,8 +348,9 @@ static int check_backups(struct sr_node *node, const struct sr_failover_call *ca
     int status = check_signers(node, call, &(struct sr_err){0});
     /* A denial needs a recent read, because the backups may have reinstated the signer. But it
      * needs no new one. A call can time out while the targets are read, and if each retry read them
-     * again, the command would never learn why it fails. */
-    bool needs_new = status == SR_OK && needs_new_read(call);
+     * again, the command would never learn why it fails. Any other error may be gone by the check
+     * below, which must then not rely on an old read. */
+    bool needs_new = status != SR_KEY && needs_new_read(call);
     bool needs_recent = status == SR_KEY || needs_recent_read(node, call);
     if (needs_new || (needs_recent && !is_recent(last))) {
         pthread_mutex_lock(&last->mutex);
