@@ -37,7 +37,8 @@
 #define REPORT_MS    3000
 #define PAUSE_MS     50
 #define WAIT_SECONDS 60
-/* With a second certificate, the source reads the backups four times, each for up to 30 s. */
+/* With a second certificate, the run waits for five reads of the backups, each for up to 30 s: four
+ * by the source, and one by the other standbys, which accept the decision after it. */
 #define APPROVED_WAIT_SECONDS 180
 /* Instead of an exit code: the command has not finished. */
 #define CONTINUE (-1)

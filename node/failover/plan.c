@@ -317,21 +317,22 @@ static uint64_t round_for(const struct plan *plan, const Strongroom__Promotion *
     return round > 0 ? round : 1;
 }
 
-/* Moves the source of @decision, which may be NULL, to the front of @members. Only the source has
- * read the backups, so only it may know that the signer of the proposal is revoked. Its denial must
- * end the run before another member accepts, because an accepted proposal has to be finished. This
- * does not achieve that if the denial arrives after the call's timeout (docs/release-tests.md). */
-static struct sr_statuses with_source_first(struct sr_statuses members,
-                                            const Strongroom__Promotion *decision)
+/* Returns those of @members that may be asked to accept @decision, which is NULL for a
+ * cancellation. Only the source has read the backups, so only it may know that the signer of the
+ * proposal is revoked. An accepted proposal has to be finished, so no other member is called until
+ * the source has accepted. Calling it first would not be enough, because its denial can arrive
+ * after the call has timed out. */
+static struct sr_statuses may_accept(const struct sr_statuses *members,
+                                     const Strongroom__Promotion *decision)
 {
-    for (size_t i = 1; decision != NULL && i < members.count; i++) {
-        const sr_failover_status *member = members.of[i];
-        if (member->header->member_id == decision->voters[0]) {
-            members.of[i] = members.of[0];
-            members.of[0] = member;
-        }
+    if (decision == NULL || sr_latest_accepted(members) != NULL) {
+        return *members;
     }
-    return members;
+    /* A decision that no member has accepted was made from the statuses of @members, or checked
+     * against them. */
+    const sr_failover_status *source = sr_statuses_find(members, decision->voters[0]);
+    sr_check(source != NULL);
+    return (struct sr_statuses){{source}, 1};
 }
 
 /* Returns the next call toward @decision, which is NULL for a cancellation. The last call, which
@@ -350,8 +351,8 @@ static struct sr_failover_step propose(const struct plan *plan, struct sr_status
     /* A majority is not enough here. The nodes compare the source with the final position of every
      * new voter, so all participants must have detached. */
     if (stored.count == members.count) {
-        return call(plan, SR_FAILOVER_DECIDE,
-                    with_source_first(without(&members, &accepted), decision), round, decision);
+        struct sr_statuses allowed = may_accept(&members, decision);
+        return call(plan, SR_FAILOVER_DECIDE, without(&allowed, &accepted), round, decision);
     }
     if (plan->run->progress.deadline_ms == 0) {
         plan->run->progress.deadline_ms = plan->now_ms + DETACH_WAIT_MS;

@@ -77,7 +77,7 @@ struct sr_failover_run {
 
 enum sr_failover_action {
     SR_FAILOVER_WAIT, /* survey again */
-    SR_FAILOVER_CALL, /* send the request to the members in their order, and survey again */
+    SR_FAILOVER_CALL, /* send the request to the members, and survey again */
     SR_FAILOVER_DONE, /* unless the run cancels, the first member is the new leader */
     SR_FAILOVER_REJECT
 };

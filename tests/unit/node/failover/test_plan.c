@@ -208,6 +208,26 @@ static void a_member_that_cannot_detach_is_left_out_of_a_majority(void **state)
     assert_int_equal(source_of(&fixture), 3);
 }
 
+/* The source may be about to deny the proposal, because the backups revoke its signer. */
+static void no_other_member_accepts_before_the_source(void **state)
+{
+    struct fixture fixture;
+    (void)state;
+    init(&fixture);
+    for (uint64_t id = 2; id <= 4; id++) {
+        respond(&fixture, id, (struct sr_position){2, id, 2, id, 2});
+    }
+    run_step(&fixture, SR_FAILOVER_DETACH, 0);
+    run_step(&fixture, SR_FAILOVER_DECIDE, 4); /* the call times out */
+    for (size_t i = 0; i < fixture.survey.count; i++) {
+        assert_null(fixture.survey.statuses[i]->accepted);
+    }
+    run_step(&fixture, SR_FAILOVER_DECIDE, 0);
+    assert_int_equal(plan(&fixture).members.count, 2);
+    run_step(&fixture, SR_FAILOVER_DECIDE, 0);
+    assert_int_equal(plan(&fixture).method, SR_FAILOVER_PROMOTE);
+}
+
 /* The operator means the standbys, and must not be advised to promote this voter alone. */
 static void a_survivor_of_the_primary_region_refers_to_the_other(void **state)
 {
@@ -232,6 +252,7 @@ static void another_run_finishes_the_same_decision_and_only_all_can_cancel_it(vo
     const Strongroom__Promotion *first = run_step(&fixture, SR_FAILOVER_DETACH, 2);
     fixture.run.actor = "b";
     assert_true(sr_decision_equals(run_step(&fixture, SR_FAILOVER_DETACH, 0), first));
+    run_step(&fixture, SR_FAILOVER_DECIDE, 0); /* only the source is called */
     run_step(&fixture, SR_FAILOVER_DECIDE, 2);
     fixture.survey.count--; /* the source is restarting */
     assert_int_equal(plan(&fixture).action, SR_FAILOVER_WAIT);
@@ -329,6 +350,7 @@ int main(void)
         cmocka_unit_test(a_run_without_force_does_not_continue_a_forced_proposal),
         cmocka_unit_test(the_standbys_of_all_regions_count_even_if_only_a_voter_knows_them),
         cmocka_unit_test(a_member_that_cannot_detach_is_left_out_of_a_majority),
+        cmocka_unit_test(no_other_member_accepts_before_the_source),
         cmocka_unit_test(a_survivor_of_the_primary_region_refers_to_the_other),
         cmocka_unit_test(another_run_finishes_the_same_decision_and_only_all_can_cancel_it),
         cmocka_unit_test(only_a_member_that_loses_nothing_follows),
