@@ -317,7 +317,7 @@ static uint64_t round_for(const struct plan *plan, const Strongroom__Promotion *
     return round > 0 ? round : 1;
 }
 
-/* Returns those of @members that may be asked to accept @decision, which is NULL for a
+/* Returns those of @members that may get the Decide call for @decision, which is NULL for a
  * cancellation. Only the source has read the backups, so only it may know that the signer of the
  * proposal is revoked. An accepted proposal has to be finished, so no other member is called until
  * the source has accepted. Calling it first would not be enough, because its denial can arrive
