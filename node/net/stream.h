@@ -89,6 +89,9 @@ struct sr_buf *sr_stream_write_buffer(struct sr_stream *stream);
 void sr_stream_flush(struct sr_stream *stream);
 /* Returns the number of bytes that are queued or not yet accepted by the socket. */
 size_t sr_stream_pending(const struct sr_stream *stream);
+/* Whether any byte is pending, or waits in the kernel's send buffer. No event shows when that
+ * becomes false. It costs a system call. */
+bool sr_stream_has_unsent(const struct sr_stream *stream);
 /* Returns the number of bytes that the socket has accepted, including TLS overhead. It grows on a
  * slow connection, but not on a dead one. */
 uint64_t sr_stream_sent(const struct sr_stream *stream);
@@ -96,8 +99,9 @@ uint64_t sr_stream_sent(const struct sr_stream *stream);
 void sr_stream_pause(struct sr_stream *stream);
 void sr_stream_resume(struct sr_stream *stream);
 
-/* Sends what is queued and close_notify, and then closes. With @abort, closes immediately. May be
- * called again. */
+/* Sends what is queued and close_notify, and then closes. That has only five seconds, so an owner
+ * whose data must reach a slow reader first waits until sr_stream_has_unsent is false. With @abort,
+ * closes immediately. May be called again. */
 void sr_stream_close(struct sr_stream *stream, bool abort);
 
 struct sr_blocking;

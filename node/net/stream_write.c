@@ -13,7 +13,9 @@
  * on_drain. An owner that has stopped at its limit has no other signal to continue.
  */
 #include <limits.h>
+#include <linux/sockios.h>
 #include <openssl/err.h>
+#include <sys/ioctl.h>
 
 #include "base/check.h"
 #include "node/net/stream_internal.h"
@@ -231,6 +233,17 @@ size_t sr_stream_pending(const struct sr_stream *stream)
 {
     return stream->plain.size + stream->cipher.size +
            uv_stream_get_write_queue_size((const uv_stream_t *)&stream->tcp);
+}
+
+bool sr_stream_has_unsent(const struct sr_stream *stream)
+{
+    uv_os_fd_t fd = -1;
+    int size = 0;
+    /* SIOCOUTQNSD omits the bytes that were sent, but are not acknowledged yet. With
+     * those, even a short response would count as unsent for a round trip. */
+    return sr_stream_pending(stream) > 0 ||
+           (uv_fileno((const uv_handle_t *)&stream->tcp, &fd) == 0 &&
+            ioctl(fd, SIOCOUTQNSD, &size) == 0 && size > 0);
 }
 
 uint64_t sr_stream_sent(const struct sr_stream *stream)

@@ -232,6 +232,16 @@ static bool is_finished(const struct rpc_connection *connection)
             !nghttp2_session_want_write(connection->session));
 }
 
+/* Whether a finished connection must stay open, because its client has not received the last
+ * response yet. A close allows only seconds for that, after which the queued bytes are dropped, and
+ * any input makes the kernel drop its own. Meanwhile the connection has the limits of an idle one,
+ * and a revocation still closes it. If a call is open, the connection has finished with an error.
+ * It does not wait then, because that call could keep adding data. */
+static bool is_delivering(const struct rpc_connection *connection)
+{
+    return connection->call_count == 0 && sr_stream_has_unsent(connection->stream);
+}
+
 /* ---- Stream events ---- */
 
 /* A company's CA also certifies unrelated hosts, which must not be able to raise an alert. */
@@ -463,7 +473,7 @@ void rpc_connection_flush(struct rpc_connection *connection)
         }
     }
     apply_backpressure(connection);
-    if (is_finished(connection) || connection->exceeds_share) {
+    if ((is_finished(connection) && !is_delivering(connection)) || connection->exceeds_share) {
         rpc_connection_close(connection, false);
     }
 }
@@ -525,6 +535,9 @@ void rpc_connection_tick(struct rpc_connection *connection, uint64_t now_ns)
 {
     if (connection->closing) {
         return;
+    }
+    if (connection->session != NULL && is_finished(connection)) {
+        rpc_connection_mark_dirty(connection); /* the flush closes it, once everything is sent */
     }
     if (connection->loop->rpc->is_admin) {
         if (now_ns - connection->page_ns > ADMIN_REQUEST_NS ||

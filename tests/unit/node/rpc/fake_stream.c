@@ -60,6 +60,11 @@ size_t sr_stream_pending(const struct sr_stream *self)
     return self->out.size;
 }
 
+bool sr_stream_has_unsent(const struct sr_stream *self)
+{
+    return self->out.size > 0;
+}
+
 void sr_stream_set_proxy_rule(struct sr_stream *self, enum sr_proxy_rule rule)
 {
     (void)self;

@@ -278,6 +278,28 @@ static void expect_end(struct web *web)
     assert_int_equal(web->in.size, 0);
 }
 
+/* The response fits in the node's send buffer, but not in the client's receive buffer. If the node
+ * closed its socket before it has sent everything, the client's line break would cause a reset. */
+static void the_last_response_waits_for_a_slow_reader(void **state)
+{
+    static const char request[] = "POST /v3/kv/range HTTP/1.1\r\nConnection: close\r\n"
+                                  "Content-Length: 16\r\n\r\n{\"limit\":750000}";
+    struct web web;
+    char *chunk = NULL;
+    (void)state;
+    open_web(&web, "");
+    test_client_raw(&web.client, request, strlen(request));
+    expect_head(&web, "200 OK\r\n", "connection: close\r\n");
+    uint64_t until_ms = test_clock_ms() + 10000;
+    WAIT_UNTIL(test_clock_ms() > until_ms);
+    test_client_raw(&web.client, "\r\n", 2);
+    for (size_t size = 1; size > 0; sr_free(chunk)) {
+        size = take_chunk(&web, &chunk);
+    }
+    expect_end(&web);
+    close_web(&web);
+}
+
 static void bad_requests_close_the_connection(void **state)
 {
     static const struct {
@@ -397,6 +419,7 @@ int main(void)
         cmocka_unit_test_setup_teardown(large_response, setup, teardown),
         cmocka_unit_test_setup_teardown(a_message_is_a_chunk, setup, teardown),
         cmocka_unit_test_setup_teardown(a_stream_ends, setup, teardown),
+        cmocka_unit_test_setup_teardown(the_last_response_waits_for_a_slow_reader, setup, teardown),
         cmocka_unit_test_setup_teardown(bad_requests_close_the_connection, setup, teardown),
         cmocka_unit_test_setup_teardown(headers_are_bounded, setup, teardown),
         cmocka_unit_test_setup_teardown(a_stream_pauses_for_a_client_that_does_not_read, setup,

@@ -107,6 +107,37 @@ static void idle_browser(void **state)
     assert_true(loop->connections->closing);
 }
 
+/* Leaves a connection whose final GOAWAY is queued behind data that the client does not read. */
+static void drain_with_unsent_data(void)
+{
+    fake_stream.events->on_open(fake_stream.arg, &fake_stream);
+    receive(preface, sizeof(preface));
+    fake_stream.stuck = true;
+    rpc_connection_drain(loop->connections);
+    tick_at(2);
+    assert_int_equal(loop->connections->drain, RPC_DRAIN_FINAL);
+    tick_at(30);
+    assert_false(fake_stream.closed);
+}
+
+static void a_drained_connection_closes_once_everything_is_sent(void **state)
+{
+    (void)state;
+    drain_with_unsent_data();
+    sr_buf_clear(&fake_stream.out); /* no event shows that the kernel has sent its buffer */
+    tick_at(31);
+    assert_true(fake_stream.closed);
+}
+
+static void a_drained_connection_does_not_wait_for_a_dead_client(void **state)
+{
+    (void)state;
+    drain_with_unsent_data();
+    tick_at(61); /* this notices what was sent before the client stopped */
+    tick_at(182);
+    assert_true(fake_stream.closed);
+}
+
 /* Stream 1: POST / of application/grpc. */
 static void begin_request(bool whole)
 {
@@ -587,6 +618,8 @@ int main(void)
         TEST(ping_flood),
         TEST(reset_flood),
         TEST(client_that_does_not_read),
+        TEST(a_drained_connection_closes_once_everything_is_sent),
+        TEST(a_drained_connection_does_not_wait_for_a_dead_client),
         TEST(slow_head),
         TEST(slow_head_of_http1),
         TEST(slow_body),
