@@ -38,6 +38,8 @@ static void reject_request(struct rpc_http1 *http1, const char *status)
         write_text(http1, text, (size_t)size);
     }
     http1->is_done = true;
+    /* No head is awaited any longer. Its timeout would cut off the responses that are unsent. */
+    http1->head_ns = 0;
 }
 
 /* ---- Submitting requests ---- */

@@ -355,6 +355,22 @@ static void slow_head_of_http1(void **state)
     fake_stream.is_undecided = false;
 }
 
+/* The head has ended with its rejection, so its timeout must not cut off the responses. */
+static void a_rejected_head_of_http1_does_not_time_out(void **state)
+{
+    static const char requests[] = "GET / HTTP/1.1\r\n\r\nGET / HTTP/1.1\r\nno header\r\n\r\n";
+    (void)state;
+    fake_stream.is_undecided = fake_stream.stuck = true;
+    fake_stream.events->on_open(fake_stream.arg, &fake_stream);
+    receive(requests, strlen(requests));
+    fake_stream.is_undecided = false;
+    tick_at(30);
+    assert_false(fake_stream.closed);
+    sr_buf_clear(&fake_stream.out);
+    tick_at(31);
+    assert_true(fake_stream.closed);
+}
+
 /* A body must arrive at the minimum rate. */
 static void slow_body(void **state)
 {
@@ -622,6 +638,7 @@ int main(void)
         TEST(a_drained_connection_does_not_wait_for_a_dead_client),
         TEST(slow_head),
         TEST(slow_head_of_http1),
+        TEST(a_rejected_head_of_http1_does_not_time_out),
         TEST(slow_body),
         TEST(rejected_json_is_discarded),
         TEST(discarding_is_bounded_in_time),
