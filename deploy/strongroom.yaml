@@ -125,7 +125,7 @@ client:
   # A call that waits this long for the other members times out, 100ms to 10m. The time spent reading
   # is not limited. As in etcd, the default is 5s plus two election timeouts, which outlasts an election.
   request_timeout: 7s
-  # How long open calls may take to finish during a shutdown, 0 to 10m.
+  # How long open calls may take to finish and to send their responses during a shutdown, 0 to 10m.
   drain_timeout: 10s
   # How often an idle watch with progress_notify gets a progress notification, 100ms to 1d. Up to a
   # tenth is added at random.

@@ -332,7 +332,9 @@ static void report_drained(struct rpc_loop *loop)
 }
 
 /* Whether no call is open and none can arrive, because every client has received its final GOAWAY.
- * A client that has sent no preface has no calls. */
+ * A client that has sent no preface has no calls. A call ends when its response is queued, so that
+ * must also have been sent, or the stop would truncate it. That is not awaited for a client without
+ * credentials, which could otherwise delay every stop. */
 static bool is_drained(const struct rpc_loop *loop)
 {
     if (!loop->draining || loop->open_calls > 0) {
@@ -340,6 +342,9 @@ static bool is_drained(const struct rpc_loop *loop)
     }
     for (const struct rpc_connection *at = loop->connections; at != NULL; at = at->next) {
         if (at->has_preface && !at->closing && at->drain != RPC_DRAIN_FINAL) {
+            return false;
+        }
+        if (at->admitted && !at->closing && sr_stream_has_unsent(at->stream)) {
             return false;
         }
     }

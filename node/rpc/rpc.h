@@ -127,7 +127,7 @@ void sr_rpc_start(struct sr_rpc *rpc);
  *    2. Sends all clients a shutdown notice, and serves the calls in flight.
  *    3. Sends a GOAWAY with the last accepted call. Later calls had no effect, so the client may
  *       retry them on another node.
- * Blocks up to @timeout_ms for open calls, so never call it on a loop. */
+ * Blocks up to @timeout_ms for open calls and their responses, so never call it on a loop. */
 void sr_rpc_drain(struct sr_rpc *rpc, unsigned timeout_ms);
 /* Closes the remaining connections and joins the threads. Open calls get on_cancel. */
 void sr_rpc_stop(struct sr_rpc *rpc);

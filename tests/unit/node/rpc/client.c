@@ -233,7 +233,7 @@ void test_client_raw(struct test_client *client, const void *data, size_t size)
     }
 }
 
-static void send_queued(struct test_client *client)
+void test_client_flush(struct test_client *client)
 {
     const uint8_t *data = NULL;
     ssize_t size = 0;
@@ -261,7 +261,7 @@ static void receive(struct test_client *client)
 void test_client_pump(struct test_client *client, int wait_ms)
 {
     if (client->session != NULL) {
-        send_queued(client);
+        test_client_flush(client);
     }
     while (!client->gone) {
         struct pollfd ready = {.fd = client->fd, .events = POLLIN};
@@ -270,7 +270,7 @@ void test_client_pump(struct test_client *client, int wait_ms)
         }
         receive(client);
         if (client->session != NULL) {
-            send_queued(client);
+            test_client_flush(client);
         }
         wait_ms = 0;
     }
@@ -341,7 +341,7 @@ int32_t test_client_send(struct test_client *client, const struct test_request *
     if (provider.source.ptr != NULL) {
         client->uploads->stream_id = stream_id;
     }
-    send_queued(client);
+    test_client_flush(client);
     return stream_id;
 }
 
@@ -356,7 +356,7 @@ void test_client_more(struct test_client *client, int32_t stream_id, const void 
     sr_buf_append(&upload->data, data, size);
     upload->open = !end;
     assert_int_equal(nghttp2_session_resume_data(client->session, stream_id), 0);
-    send_queued(client);
+    test_client_flush(client);
 }
 
 int32_t test_client_call(struct test_client *client, const char *path, const void *message,

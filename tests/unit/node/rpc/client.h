@@ -76,6 +76,8 @@ int32_t test_client_call(struct test_client *client, const char *path, const voi
  * the response, or NULL for 0. */
 struct test_response *test_client_finish(struct test_client *client, int32_t stream_id);
 struct test_response *test_client_response(struct test_client *client, int32_t stream_id);
+/* Sends what is queued, and reads nothing. */
+void test_client_flush(struct test_client *client);
 /* Sends what is queued and reads what arrives, for up to about @wait_ms. */
 void test_client_pump(struct test_client *client, int wait_ms);
 /* Replenishes the stream and connection windows by @size bytes. */

@@ -93,6 +93,43 @@ static void drain_serves_calls_in_flight(void **state)
     test_client_close(&fixture->client);
 }
 
+static void *drain_and_stop_thread(void *arg)
+{
+    struct fixture *fixture = arg;
+    sr_rpc_drain(fixture->server.rpc, WAIT_TIMEOUT_MS);
+    sr_rpc_stop(fixture->server.rpc);
+    return NULL;
+}
+
+/* The response fits in the node's send buffer, so its call ends long before the client has it. */
+static void drain_waits_for_a_slow_reader(void **state)
+{
+    const uint32_t size = 1000000;
+    struct fixture *fixture = *state;
+    pthread_t thread;
+    uint8_t request[4];
+    sr_put_u32(request, size);
+    open_client(fixture, 2 * size);
+    nghttp2_submit_window_update(fixture->client.session, NGHTTP2_FLAG_NONE, 0, (int32_t)size);
+    int32_t id = test_client_call(&fixture->client, "/test.S/Big", request, sizeof(request));
+    test_client_flush(&fixture->client);
+    WAIT_UNTIL(atomic_load(&fixture->server.calls) == 1);
+    assert_int_equal(pthread_create(&thread, NULL, drain_and_stop_thread, fixture), 0);
+    uint64_t until_ms = test_clock_ms() + 5000;
+    test_clock_run();
+    WAIT_UNTIL(test_clock_ms() > until_ms);
+    test_clock_stop();
+
+    /* If the node has closed its socket, this causes a reset, which drops what it has not sent. */
+    nghttp2_submit_ping(fixture->client.session, NGHTTP2_FLAG_NONE, NULL);
+    test_client_flush(&fixture->client);
+    struct test_response *response = test_client_finish(&fixture->client, id);
+    assert_int_equal(response->grpc_status, 0);
+    assert_int_equal(response->body.size, 5 + size);
+    test_client_close(&fixture->client);
+    assert_int_equal(pthread_join(thread, NULL), 0);
+}
+
 static void drain_times_out(void **state)
 {
     struct fixture *fixture = *state;
@@ -128,6 +165,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         TEST(drain),
         TEST(drain_serves_calls_in_flight),
+        TEST(drain_waits_for_a_slow_reader),
         TEST(drain_times_out),
         cmocka_unit_test(late_messages),
     };
