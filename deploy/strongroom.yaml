@@ -126,6 +126,7 @@ client:
   # is not limited. As in etcd, the default is 5s plus two election timeouts, which outlasts an election.
   request_timeout: 7s
   # How long open calls may take to finish and to send their responses during a shutdown, 0 to 10m.
+  # Above 20s, also raise the grace period of a container, which is 60s in the chart and in the Compose file.
   drain_timeout: 10s
   # How often an idle watch with progress_notify gets a progress notification, 100ms to 1d. Up to a
   # tenth is added at random.

@@ -494,8 +494,8 @@ void rpc_connection_drain(struct rpc_connection *connection)
         nghttp2_submit_ping(connection->session, NGHTTP2_FLAG_NONE, rpc_drain_ping);
     } else if (connection->drain == RPC_DRAIN_NOTIFIED) {
         connection->drain = RPC_DRAIN_FINAL;
-        nghttp2_submit_goaway(connection->session, NGHTTP2_FLAG_NONE,
-                              nghttp2_session_get_last_proc_stream_id(connection->session),
+        connection->last_stream_id = nghttp2_session_get_last_proc_stream_id(connection->session);
+        nghttp2_submit_goaway(connection->session, NGHTTP2_FLAG_NONE, connection->last_stream_id,
                               NGHTTP2_NO_ERROR, NULL, 0);
     }
     rpc_connection_mark_dirty(connection);

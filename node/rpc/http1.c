@@ -407,9 +407,11 @@ static int on_stream_close(nghttp2_session *session, int32_t stream_id, uint32_t
     struct rpc_http1 *http1 = user_data;
     (void)session;
     (void)stream_id;
-    /* The session has reset the stream without a response. */
+    /* The session has reset the stream without a response. With REFUSED_STREAM, the request was not
+     * at fault and had no effect, so the client should repeat it. */
     if (!http1->has_started) {
-        reject_request(http1, "400 Bad Request");
+        reject_request(http1, error_code == NGHTTP2_REFUSED_STREAM ? "503 Service Unavailable"
+                                                                   : "400 Bad Request");
     }
     http1->response_complete = true;
     /* HTTP/1.1 cannot reset one response. Closing is the only way to show that it is incomplete. */

@@ -140,7 +140,7 @@ void rpc_response_sent(struct rpc_connection *connection, const nghttp2_frame *f
 enum rpc_drain {
     RPC_DRAIN_NONE,
     RPC_DRAIN_NOTIFIED, /* shutdown notice sent; the ping after it is not yet acknowledged */
-    RPC_DRAIN_FINAL     /* final GOAWAY sent; the connection closes when its calls finish */
+    RPC_DRAIN_FINAL     /* final GOAWAY queued; the connection closes when its calls finish */
 };
 
 struct rpc_connection {
@@ -165,11 +165,12 @@ struct rpc_connection {
     bool paused;      /* reading is paused for backpressure */
     bool pinged;      /* a keepalive ping is outstanding */
     enum rpc_drain drain;
-    uint64_t drain_ns;    /* when the drain started */
-    uint64_t accepted_ns; /* monotonic */
-    uint64_t page_ns;     /* of its last page or console request, or else accepted_ns */
-    uint64_t active_ns;   /* time of the last traffic */
-    uint64_t sent_seen;   /* the last value of sr_stream_sent */
+    uint64_t drain_ns;      /* when the drain started */
+    int32_t last_stream_id; /* with RPC_DRAIN_FINAL: the one that the GOAWAY names */
+    uint64_t accepted_ns;   /* monotonic */
+    uint64_t page_ns;       /* of its last page or console request, or else accepted_ns */
+    uint64_t active_ns;     /* time of the last traffic */
+    uint64_t sent_seen;     /* the last value of sr_stream_sent */
 
     size_t unread_bytes; /* received while the client read nothing */
 

@@ -51,11 +51,25 @@ static bool is_stream(const struct rpc_call *call)
            handler->is_stream(handler->arg, call->call.path);
 }
 
+/* Resets @call, and returns true, if the final GOAWAY excludes it. The client will take such a call
+ * for one that had no effect, and may repeat it (RFC 9113, 6.8). nghttp2 ignores these streams only
+ * once it has sent the GOAWAY, which can wait for long behind the responses of a slow client. */
+static bool reject_after_goaway(struct rpc_call *call)
+{
+    const struct rpc_connection *connection = call->connection;
+    if (connection->drain != RPC_DRAIN_FINAL || call->stream_id <= connection->last_stream_id) {
+        return false;
+    }
+    rpc_response_reset(call, NGHTTP2_REFUSED_STREAM, SR_GRPC_UNAVAILABLE);
+    return true;
+}
+
 static void headers_complete(struct rpc_call *call)
 {
     sr_check(call->state == RPC_CALL_HEADERS);
     call->connection->receiving = NULL;
-    if (!rpc_budget_open_call(call, is_stream(call)) || rpc_request_reject_headers(call)) {
+    if (!rpc_budget_open_call(call, is_stream(call)) || reject_after_goaway(call) ||
+        rpc_request_reject_headers(call)) {
         return;
     }
     call->state = RPC_CALL_BODY;

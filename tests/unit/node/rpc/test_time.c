@@ -169,6 +169,57 @@ static void begin_message(uint32_t expected, size_t size)
     }
 }
 
+/* The GOAWAY waits behind a full stream, so the client cannot know of it yet. It will take any
+ * later call for one that had no effect, and repeat it on another node. */
+static void no_call_is_served_after_a_queued_goaway(void **state)
+{
+    /* HEADERS of stream 1, as in begin_request, and DATA with an empty message */
+    static const uint8_t request[] = "\0\0\x16\1\4\0\0\0\1"
+                                     "\x83\x87\x84\x0f\x10\x10"
+                                     "application/grpc"
+                                     "\0\0\5\0\1\0\0\0\1"
+                                     "\0\0\0\0\0";
+    const size_t backlog_bytes = 1024 * 1024;
+    (void)state;
+    fake_stream.events->on_open(fake_stream.arg, &fake_stream);
+    receive(preface, sizeof(preface));
+    fake_stream.stuck = true;
+    memset(sr_buf_extend(&fake_stream.out, backlog_bytes), 0, backlog_bytes);
+    rpc_connection_drain(loop->connections);
+    tick_at(2);
+    assert_int_equal(loop->connections->drain, RPC_DRAIN_FINAL);
+
+    receive(request, sizeof(request) - 1); /* on_call would fail the test */
+    fake_stream.stuck = false;
+    sr_buf_clear(&fake_stream.out);
+    fake_stream.events->on_drain(fake_stream.arg, &fake_stream);
+    tick_at(3);
+    assert_true(fake_stream.closed);
+}
+
+static void http1_gets_503_after_a_queued_goaway(void **state)
+{
+    static const char request[] = "GET / HTTP/1.1\r\n\r\n";
+    static const char status[] = "HTTP/1.1 503 ";
+    const size_t backlog_bytes = 1024 * 1024;
+    (void)state;
+    fake_stream.is_undecided = true;
+    fake_stream.events->on_open(fake_stream.arg, &fake_stream);
+    receive(request, strlen(request));
+    fake_stream.is_undecided = false;
+    fake_stream.stuck = true;
+    memset(sr_buf_extend(&fake_stream.out, backlog_bytes), 0, backlog_bytes);
+    rpc_connection_drain(loop->connections);
+    tick_at(2);
+
+    receive(request, strlen(request));
+    sr_buf_clear(&fake_stream.out);
+    fake_stream.events->on_drain(fake_stream.arg, &fake_stream);
+    rpc_loop_flush(loop);
+    assert_true(fake_stream.out.size > strlen(status));
+    assert_memory_equal(fake_stream.out.data, status, strlen(status));
+}
+
 static bool is_body_open(void)
 {
     const struct rpc_call *call = loop->connections->first_call;
@@ -636,6 +687,8 @@ int main(void)
         TEST(client_that_does_not_read),
         TEST(a_drained_connection_closes_once_everything_is_sent),
         TEST(a_drained_connection_does_not_wait_for_a_dead_client),
+        TEST(no_call_is_served_after_a_queued_goaway),
+        TEST(http1_gets_503_after_a_queued_goaway),
         TEST(slow_head),
         TEST(slow_head_of_http1),
         TEST(a_rejected_head_of_http1_does_not_time_out),
