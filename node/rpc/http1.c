@@ -33,8 +33,8 @@ static void reject_request(struct rpc_http1 *http1, const char *status)
                         "HTTP/1.1 %s\r\nContent-Length: 0\r\nConnection: close\r\n\r\n", status);
     bool is_between = http1->is_complete && http1->response_complete;
     /* Within a response, this text would become part of its body. The client then sees only that
-     * the connection has closed. */
-    if (!http1->has_started || is_between) {
+     * the connection has closed. And a request that is already rejected gets no second response. */
+    if (!http1->is_done && (!http1->has_started || is_between)) {
         write_text(http1, text, (size_t)size);
     }
     http1->is_done = true;
