@@ -165,12 +165,13 @@ struct rpc_connection {
     bool paused;      /* reading is paused for backpressure */
     bool pinged;      /* a keepalive ping is outstanding */
     enum rpc_drain drain;
-    uint64_t drain_ns;      /* when the drain started */
-    int32_t last_stream_id; /* with RPC_DRAIN_FINAL: the one that the GOAWAY names */
-    uint64_t accepted_ns;   /* monotonic */
-    uint64_t page_ns;       /* of its last page or console request, or else accepted_ns */
-    uint64_t active_ns;     /* time of the last traffic */
-    uint64_t sent_seen;     /* the last value of sr_stream_sent */
+    uint64_t drain_ns;       /* when the drain started */
+    int32_t last_stream_id;  /* with RPC_DRAIN_FINAL: the one that the GOAWAY names */
+    uint64_t resets_paid_ns; /* when the client's stream resets no longer count toward the limit */
+    uint64_t accepted_ns;    /* monotonic */
+    uint64_t page_ns;        /* of its last page or console request, or else accepted_ns */
+    uint64_t active_ns;      /* time of the last traffic */
+    uint64_t sent_seen;      /* the last value of sr_stream_sent */
 
     size_t unread_bytes; /* received while the client read nothing */
 

@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "base/check.h"
+#include "base/clock.h"
 #include "node/rpc/internal.h"
 
 /* Rate limit for stream resets, against the Rapid Reset attack (CVE-2023-44487). Canceled calls are
@@ -24,6 +25,22 @@
 
 const uint8_t rpc_drain_ping[8] = {'s', 'r', '-', 'd', 'r', 'a', 'i', 'n'};
 
+/* Counts a reset, and drains the connection if the client has exceeded the limit. Each reset adds
+ * its share of a second to a debt, which the passing of time pays off (a leaky bucket). */
+static void count_reset(struct rpc_connection *connection)
+{
+    const uint64_t cost_ns = UINT64_C(1000000000) / RESETS_PER_SECOND;
+    uint64_t now_ns = sr_clock_monotonic_ns();
+    uint64_t paid_ns = connection->resets_paid_ns;
+    connection->resets_paid_ns = (paid_ns > now_ns ? paid_ns : now_ns) + cost_ns;
+    if (connection->resets_paid_ns - now_ns <= RESETS_BURST * cost_ns) {
+        return;
+    }
+    /* Each call is one step, so the second reset above the limit queues the final GOAWAY. That does
+     * not wait for the client to acknowledge the notice, because an attacker would not. */
+    rpc_connection_drain(connection);
+}
+
 static int on_frame_recv(nghttp2_session *session, const nghttp2_frame *frame, void *user_data)
 {
     struct rpc_connection *connection = user_data;
@@ -35,6 +52,9 @@ static int on_frame_recv(nghttp2_session *session, const nghttp2_frame *frame, v
     case NGHTTP2_HEADERS:
     case NGHTTP2_DATA:
         rpc_request_frame(connection, frame);
+        break;
+    case NGHTTP2_RST_STREAM:
+        count_reset(connection);
         break;
     case NGHTTP2_PING:
         if ((frame->hd.flags & NGHTTP2_FLAG_ACK) != 0 && connection->drain == RPC_DRAIN_NOTIFIED &&
@@ -75,7 +95,10 @@ static void set_options(nghttp2_option *option)
     /* The windows limit the memory of requests, so budget.c and request.c decide when they open. */
     nghttp2_option_set_no_auto_window_update(option, 1);
     nghttp2_option_set_no_closed_streams(option, 1);
-    nghttp2_option_set_stream_reset_rate_limit(option, RESETS_BURST, RESETS_PER_SECOND);
+    /* count_reset replaces this limit. When it is reached, some versions of nghttp2 queue a GOAWAY
+     * without notice, and still deliver the streams that it excludes. Those calls would take
+     * effect, and the client would repeat them. */
+    nghttp2_option_set_stream_reset_rate_limit(option, UINT64_MAX, UINT64_MAX);
 #if NGHTTP2_VERSION_NUM >= 0x014300
     nghttp2_option_set_glitch_rate_limit(option, GLITCH_BURST, GLITCHES_PER_SECOND);
 #endif

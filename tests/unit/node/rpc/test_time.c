@@ -342,6 +342,54 @@ static void reset_flood(void **state)
     assert_int_equal(loop->open_calls, 0);
 }
 
+/* Appends the HEADERS of begin_request for the stream @id, and then a frame of @type whose payload
+ * is @size zeros. */
+static void append_call(struct sr_buf *out, uint32_t id, uint8_t type, uint8_t size)
+{
+    static const uint8_t headers[] = "\x83\x87\x84\x0f\x10\x10"
+                                     "application/grpc";
+    sr_buf_append(out, (uint8_t[]){0, 0, sizeof(headers) - 1, NGHTTP2_HEADERS, 4}, 5);
+    sr_buf_append_u32(out, id);
+    sr_buf_append(out, headers, sizeof(headers) - 1);
+    sr_buf_append(out, (uint8_t[]){0, 0, size, type, 0}, 5);
+    sr_buf_append_u32(out, id);
+    memset(sr_buf_extend(out, size), 0, size);
+}
+
+/* The resets and the call arrive in one read, so the GOAWAY is still queued. */
+static void no_call_is_served_after_too_many_resets(void **state)
+{
+    SR_AUTO(sr_buf_close) struct sr_buf input = {0};
+    uint32_t id = 1;
+    (void)state;
+    fake_stream.events->on_open(fake_stream.arg, &fake_stream);
+    receive(preface, sizeof(preface));
+    for (unsigned resets = 0; resets < 4200; resets++, id += 2) {
+        append_call(&input, id, NGHTTP2_RST_STREAM, 4);
+    }
+    append_call(&input, id, NGHTTP2_DATA, 5); /* an empty message */
+    receive(input.data, input.size);          /* on_call would fail the test */
+    assert_true(fake_stream.closed);
+}
+
+static void resets_at_the_permitted_rate_keep_the_connection(void **state)
+{
+    SR_AUTO(sr_buf_close) struct sr_buf input = {0};
+    uint32_t id = 1;
+    (void)state;
+    fake_stream.events->on_open(fake_stream.arg, &fake_stream);
+    receive(preface, sizeof(preface));
+    for (unsigned second = 1; second <= 6; second++) {
+        sr_buf_clear(&input);
+        for (unsigned resets = 0; resets < (second == 1 ? 4096 : 1024); resets++, id += 2) {
+            append_call(&input, id, NGHTTP2_RST_STREAM, 4);
+        }
+        receive(input.data, input.size);
+        tick_at(second);
+        assert_false(fake_stream.closed);
+    }
+}
+
 /* A client that sends invalid requests and reads no responses. */
 static void client_that_does_not_read(void **state)
 {
@@ -684,6 +732,8 @@ int main(void)
         TEST(idle_browser),
         TEST(ping_flood),
         TEST(reset_flood),
+        TEST(no_call_is_served_after_too_many_resets),
+        TEST(resets_at_the_permitted_rate_keep_the_connection),
         TEST(client_that_does_not_read),
         TEST(a_drained_connection_closes_once_everything_is_sent),
         TEST(a_drained_connection_does_not_wait_for_a_dead_client),
