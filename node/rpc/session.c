@@ -33,12 +33,12 @@ static void count_reset(struct rpc_connection *connection)
     uint64_t now_ns = sr_clock_monotonic_ns();
     uint64_t paid_ns = connection->resets_paid_ns;
     connection->resets_paid_ns = (paid_ns > now_ns ? paid_ns : now_ns) + cost_ns;
-    if (connection->resets_paid_ns - now_ns <= RESETS_BURST * cost_ns) {
-        return;
+    /* The limit starts a normal drain, which still serves the calls that are on their way. An
+     * attacker would use that time, so at twice the limit, the final GOAWAY follows at once. */
+    uint64_t limit = connection->drain == RPC_DRAIN_NONE ? RESETS_BURST : 2 * RESETS_BURST;
+    if (connection->resets_paid_ns - now_ns > limit * cost_ns) {
+        rpc_connection_drain(connection);
     }
-    /* Each call is one step, so the second reset above the limit queues the final GOAWAY. That does
-     * not wait for the client to acknowledge the notice, because an attacker would not. */
-    rpc_connection_drain(connection);
 }
 
 static int on_frame_recv(nghttp2_session *session, const nghttp2_frame *frame, void *user_data)
