@@ -7,6 +7,7 @@
  *   input is no longer read.
  * - If it keeps its HTTP/2 windows closed, reading must continue, because window updates arrive
  *   that way. Its new calls wait in READY instead (request.c), and each stream pauses.
+ * - If it reads, but sends faster than the node responds, its input waits for those responses.
  *
  * A connection is freed only in on_close, which runs later than any call that closes it. So a
  * function can close a connection and still use it, but must check `closing` before it goes on.
@@ -25,6 +26,9 @@
 #define PRODUCE_BYTES ((size_t)256 * 1024)
 /* How much a client may send while it reads nothing. */
 #define UNREAD_BYTES_MAX ((size_t)256 * 1024)
+/* How many frames may wait in nghttp2. A rejected call is not charged to a budget, and keeps its
+ * memory until its error or its reset is sent, so this is what bounds those calls. */
+#define QUEUED_FRAMES_MAX 4096
 /* A client that is silent for this long is pinged, and after twice this long disconnected. */
 #define KEEPALIVE_NS (60ULL * 1000000000ULL)
 /* How long to wait for the acknowledgment of the ping that follows a shutdown notice. */
@@ -242,6 +246,34 @@ static bool is_delivering(const struct rpc_connection *connection)
     return connection->call_count == 0 && sr_stream_has_unsent(connection->stream);
 }
 
+/* ---- Backpressure ---- */
+
+/* Whether the client has sent more than the node can respond to for now. The queue of frames never
+ * has DATA, so it empties without further input, and a pause cannot block it. */
+static bool is_backlogged(const struct rpc_connection *connection)
+{
+    if (connection->http1 != NULL) {
+        return rpc_http1_is_full(connection->http1);
+    }
+    return connection->unread_bytes > UNREAD_BYTES_MAX ||
+           nghttp2_session_get_outbound_queue_size(connection->session) > QUEUED_FRAMES_MAX;
+}
+
+/* Pauses reading from such a client, and resumes once its responses are sent. */
+static void apply_backpressure(struct rpc_connection *connection)
+{
+    if (sr_stream_pending(connection->stream) < PRODUCE_BYTES) {
+        connection->unread_bytes = 0;
+    }
+    bool pause = is_backlogged(connection);
+    if (pause && !connection->paused) {
+        sr_stream_pause(connection->stream);
+    } else if (!pause && connection->paused) {
+        sr_stream_resume(connection->stream);
+    }
+    connection->paused = pause;
+}
+
 /* ---- Stream events ---- */
 
 /* A company's CA also certifies unrelated hosts, which must not be able to raise an alert. */
@@ -320,6 +352,11 @@ static void on_data(void *arg, struct sr_stream *stream, const uint8_t *data, si
         rpc_connection_flush(connection); /* sends GOAWAY */
         rpc_connection_close(connection, false);
         return;
+    }
+    /* This cannot wait for the flush, because libuv reads up to 2 MiB before that, which can be
+     * 200,000 streams. The input of HTTP/1.1 is only buffered, so it can wait. */
+    if (connection->http1 == NULL && !connection->closing) {
+        apply_backpressure(connection);
     }
     rpc_connection_mark_dirty(connection);
 }
@@ -432,22 +469,6 @@ static bool send_frames(struct rpc_connection *connection)
         rpc_connection_mark_dirty(connection);
     }
     return true;
-}
-
-/* Pauses reading from a client that keeps sending but reads nothing, until it reads again. */
-static void apply_backpressure(struct rpc_connection *connection)
-{
-    if (sr_stream_pending(connection->stream) < PRODUCE_BYTES) {
-        connection->unread_bytes = 0;
-    }
-    bool pause = connection->http1 == NULL ? connection->unread_bytes > UNREAD_BYTES_MAX
-                                           : rpc_http1_is_full(connection->http1);
-    if (pause && !connection->paused) {
-        sr_stream_pause(connection->stream);
-    } else if (!pause && connection->paused) {
-        sr_stream_resume(connection->stream);
-    }
-    connection->paused = pause;
 }
 
 void rpc_connection_flush(struct rpc_connection *connection)

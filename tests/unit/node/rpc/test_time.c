@@ -364,7 +364,7 @@ static void no_call_is_served_after_too_many_resets(void **state)
     (void)state;
     fake_stream.events->on_open(fake_stream.arg, &fake_stream);
     receive(preface, sizeof(preface));
-    for (unsigned resets = 0; resets < 4200; resets++, id += 2) {
+    for (unsigned resets = 0; resets < 8400; resets++, id += 2) {
         append_call(&input, id, NGHTTP2_RST_STREAM, 4);
     }
     append_call(&input, id, NGHTTP2_DATA, 5); /* an empty message */
@@ -388,6 +388,42 @@ static void resets_at_the_permitted_rate_keep_the_connection(void **state)
         tick_at(second);
         assert_false(fake_stream.closed);
     }
+}
+
+/* A call that was on its way when the limit was reached is still served. */
+static void the_limit_of_resets_begins_with_a_notice(void **state)
+{
+    SR_AUTO(sr_buf_close) struct sr_buf input = {0};
+    (void)state;
+    fake_stream.events->on_open(fake_stream.arg, &fake_stream);
+    receive(preface, sizeof(preface));
+    for (uint32_t resets = 0; resets < 6000; resets++) {
+        append_call(&input, 2 * resets + 1, NGHTTP2_RST_STREAM, 4);
+    }
+    receive(input.data, input.size);
+    assert_int_equal(loop->connections->drain, RPC_DRAIN_NOTIFIED);
+    tick_at(2);
+    assert_true(fake_stream.closed);
+}
+
+/* One iteration of the loop can read megabytes, and sends far less. So invalid requests can arrive
+ * faster than their errors leave, even if the client reads everything. */
+static void client_that_sends_faster_than_the_node_responds(void **state)
+{
+    uint8_t request[] = {0, 0, 3, NGHTTP2_HEADERS, 5, 0, 0, 0, 0, 0x83, 0x87, 0x84};
+    (void)state;
+    fake_stream.events->on_open(fake_stream.arg, &fake_stream);
+    receive(preface, sizeof(preface));
+    for (uint32_t id = 1; !fake_stream.paused; id += 2) {
+        sr_put_u32(request + 5, id);
+        fake_stream.events->on_data(fake_stream.arg, &fake_stream, request, sizeof(request));
+        assert_true(loop->connections->call_count < 5000);
+    }
+    while (loop->dirty != NULL) {
+        rpc_loop_flush(loop);
+    }
+    assert_int_equal(nghttp2_session_get_outbound_queue_size(loop->connections->session), 0);
+    assert_false(fake_stream.paused);
 }
 
 /* A client that sends invalid requests and reads no responses. */
@@ -734,6 +770,8 @@ int main(void)
         TEST(reset_flood),
         TEST(no_call_is_served_after_too_many_resets),
         TEST(resets_at_the_permitted_rate_keep_the_connection),
+        TEST(the_limit_of_resets_begins_with_a_notice),
+        TEST(client_that_sends_faster_than_the_node_responds),
         TEST(client_that_does_not_read),
         TEST(a_drained_connection_closes_once_everything_is_sent),
         TEST(a_drained_connection_does_not_wait_for_a_dead_client),
