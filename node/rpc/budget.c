@@ -415,8 +415,11 @@ void rpc_budget_check(struct rpc_connection *connection, uint64_t now_ns)
 
 /* Memory per call in nghttp2, this module, and the service, excluding headers. */
 #define CALL_BYTES ((size_t)3 * 1024)
-/* Every connection may have this many calls, regardless of the budget. */
+/* Every connection may have this many calls, regardless of the budget, if they fit in this many
+ * bytes. One call always does. */
 #define CALLS_GUARANTEED 16
+#define BYTES_GUARANTEED ((size_t)64 * 1024)
+static_assert(CALL_BYTES + SR_HEADER_BYTES_MAX <= BYTES_GUARANTEED);
 /* The guarantee before a login, in bytes: with large headers, 16 calls on each such connection
  * could exceed the budget of a small node. */
 #define UNAUTHENTICATED_BYTES_GUARANTEED ((size_t)16 * 1024)
@@ -431,7 +434,8 @@ static bool fits_budget(const struct rpc_call *call, size_t size, bool is_stream
                total + size <= limit / 8;
     }
     limit -= is_stream ? limit / 8 : 0;
-    return connection->call_count <= CALLS_GUARANTEED ||
+    return (connection->call_count <= CALLS_GUARANTEED &&
+            connection->call_bytes + size <= BYTES_GUARANTEED) ||
            (total + size <= limit && connection->call_bytes + size <= limit / 4 * 3);
 }
 
@@ -483,6 +487,8 @@ bool rpc_budget_open_call(struct rpc_call *call, bool is_stream)
         /* A JSON error has a body, which the client could hold in memory through flow control. */
         rpc_response_reset(call, NGHTTP2_REFUSED_STREAM, SR_GRPC_RESOURCE_EXHAUSTED);
     }
+    /* The call lives until its error is sent, and no budget would count its headers. */
+    rpc_call_free_headers(call);
     return false;
 }
 
@@ -491,4 +497,48 @@ void rpc_budget_close_call(struct rpc_call *call)
     sr_check(call->connection->call_bytes >= call->call_bytes);
     call->connection->call_bytes -= call->call_bytes;
     add_call_bytes(call, -(int64_t)call->call_bytes);
+}
+
+/* ---- Queued frames ----
+ *
+ * A rejection takes memory too, until it is sent. So does the response of a call that the client
+ * has reset. Whatever the cause, such memory belongs to a frame in nghttp2's queue. The frames that
+ * a connection's open calls do not pay for are its *backlog*, and the backlogs of all connections
+ * have a budget as large as that of the calls (decision 0517).
+ *
+ * Nothing can be rejected here, because a rejection would add to the backlog. So above the budget,
+ * a connection is aborted if it has a backlog and sends more. Unauthenticated ones are aborted
+ * above an eighth of it. A connection whose calls are admitted has no backlog. */
+
+/* Memory per queued frame, including a rejected call and its stream. */
+#define FRAME_BYTES ((size_t)1536)
+/* This many frames are never a backlog, such as acknowledgments and a few rejections. */
+#define FRAMES_GUARANTEED 32
+
+void rpc_budget_update_backlog(struct rpc_connection *connection)
+{
+    size_t frames = connection->session != NULL
+                        ? nghttp2_session_get_outbound_queue_size(connection->session)
+                        : 0;
+    size_t paid = FRAMES_GUARANTEED * FRAME_BYTES + connection->call_bytes;
+    size_t size = frames * FRAME_BYTES > paid ? frames * FRAME_BYTES - paid : 0;
+    if (size != connection->backlog_bytes) {
+        sr_gauge_add(&connection->loop->rpc->backlog_bytes,
+                     (int64_t)size - (int64_t)connection->backlog_bytes);
+        connection->backlog_bytes = size;
+    }
+}
+
+bool rpc_budget_check_backlog(struct rpc_connection *connection)
+{
+    rpc_budget_update_backlog(connection);
+    if (connection->backlog_bytes == 0) {
+        return true;
+    }
+    size_t limit = sr_budget(SR_BUDGET_CALLS) / (rpc_is_unauthenticated(connection) ? 8 : 1);
+    if (held(&connection->loop->rpc->backlog_bytes) <= limit) {
+        return true;
+    }
+    rpc_connection_reject(connection, "too many unsent errors for the memory budget");
+    return false;
 }

@@ -21,12 +21,12 @@
 #include "node/rpc/web.h"
 
 #define FREE_CALLS_MAX 1024
-/* Larger buffers are freed rather than reused. */
-#define KEPT_BUFFER_BYTES_MAX ((size_t)16 * 1024)
+/* A call whose buffers are larger than this together is freed rather than reused. */
+#define KEPT_BYTES_MAX ((size_t)8 * 1024)
 
 static void recycle_buf(struct sr_buf *buf)
 {
-    if (buf->capacity > KEPT_BUFFER_BYTES_MAX) {
+    if (buf->capacity > KEPT_BYTES_MAX) {
         sr_buf_close(buf);
     } else {
         sr_buf_clear(buf);
@@ -36,7 +36,9 @@ static void recycle_buf(struct sr_buf *buf)
 static struct rpc_call *alloc_call(struct rpc_loop *loop)
 {
     struct rpc_call *call = loop->free_calls;
-    if (call == NULL) {
+    /* The budget of a call does not count the buffers that it inherits, so only a bounded number of
+     * open calls may have any. */
+    if (call == NULL || loop->open_calls >= FREE_CALLS_MAX) {
         return sr_zalloc(sizeof(*call));
     }
     loop->free_calls = call->next;
@@ -126,6 +128,30 @@ enum rpc_call_state rpc_call_finish(struct rpc_call *call)
     return state;
 }
 
+void rpc_call_free_headers(struct rpc_call *call)
+{
+    sr_check(call->state == RPC_CALL_RESPONDED);
+    call->call.path = "";
+    call->call.token = "";
+    call->call.end_user_token = NULL;
+    call->call.attribution = (struct sr_bytes){0};
+    sr_buf_close(&call->path);
+    sr_buf_close(&call->transfer_headers);
+    sr_buf_close(&call->content_type);
+    sr_buf_close(&call->encoding);
+    sr_buf_close(&call->attribution);
+    sr_buf_wipe(&call->token);
+    sr_buf_wipe(&call->end_user_token);
+}
+
+/* Returns the capacity of the buffers that alloc_call would pass on. */
+static size_t kept_bytes(const struct rpc_call *call)
+{
+    return call->path.capacity + call->content_type.capacity + call->encoding.capacity +
+           call->token.capacity + call->attribution.capacity + call->transfer_headers.capacity +
+           call->body.capacity + call->reply.capacity + call->end_text.capacity;
+}
+
 void rpc_call_destroy(struct rpc_call *call)
 {
     sr_buf_close(&call->path);
@@ -178,7 +204,7 @@ void rpc_call_free(struct rpc_call *call)
     recycle_buf(&call->token);
     sr_buf_wipe(&call->end_user_token);
     sr_call_release(&call->call);
-    if (loop->free_call_count == FREE_CALLS_MAX) {
+    if (loop->free_call_count == FREE_CALLS_MAX || kept_bytes(call) > KEPT_BYTES_MAX) {
         rpc_call_destroy(call);
         return;
     }

@@ -120,6 +120,8 @@ struct rpc_call {
 struct rpc_call *rpc_call_new(struct rpc_connection *connection, int32_t stream_id);
 /* Removes the call and keeps its memory for reuse. Calls on_cancel first if it is dispatched. */
 void rpc_call_free(struct rpc_call *call);
+/* Frees the request headers of a call that has responded, and that the service has never seen. */
+void rpc_call_free_headers(struct rpc_call *call);
 /* Frees a call that is on no list. */
 void rpc_call_destroy(struct rpc_call *call);
 /* Moves the call to RESPONDED and releases its request. Returns the previous state. */

@@ -26,9 +26,11 @@
 #define PRODUCE_BYTES ((size_t)256 * 1024)
 /* How much a client may send while it reads nothing. */
 #define UNREAD_BYTES_MAX ((size_t)256 * 1024)
-/* How many frames may wait in nghttp2. A rejected call is not charged to a budget, and keeps its
- * memory until its error or its reset is sent, so this is what bounds those calls. */
+/* Reading pauses when this many frames wait in nghttp2, so that one client's rejected calls do not
+ * exceed the budget of the backlogs (budget.c). */
 #define QUEUED_FRAMES_MAX 4096
+/* A connection with more open calls than this is not closed gracefully, except at a stop. */
+#define LINGERING_STREAMS_MAX 128
 /* A client that is silent for this long is pinged, and after twice this long disconnected. */
 #define KEEPALIVE_NS (60ULL * 1000000000ULL)
 /* How long to wait for the acknowledgment of the ping that follows a shutdown notice. */
@@ -93,6 +95,10 @@ static void cancel_calls(struct rpc_connection *connection)
 
 void rpc_connection_close(struct rpc_connection *connection, bool abort)
 {
+    /* The calls return their budget now, but nghttp2 keeps their streams until on_close. A client
+     * could delay that for seconds, and meanwhile fill the budget again on other connections. */
+    abort =
+        abort || (connection->call_count > LINGERING_STREAMS_MAX && !connection->loop->stopping);
     if (!connection->closing) {
         connection->closing = true;
         cancel_calls(connection);
@@ -250,7 +256,7 @@ static bool is_delivering(const struct rpc_connection *connection)
 
 /* Whether the client has sent more than the node can respond to for now. The queue of frames never
  * has DATA, so it empties without further input, and a pause cannot block it. */
-static bool is_backlogged(const struct rpc_connection *connection)
+static bool should_pause(const struct rpc_connection *connection)
 {
     if (connection->http1 != NULL) {
         return rpc_http1_is_full(connection->http1);
@@ -265,7 +271,7 @@ static void apply_backpressure(struct rpc_connection *connection)
     if (sr_stream_pending(connection->stream) < PRODUCE_BYTES) {
         connection->unread_bytes = 0;
     }
-    bool pause = is_backlogged(connection);
+    bool pause = should_pause(connection);
     if (pause && !connection->paused) {
         sr_stream_pause(connection->stream);
     } else if (!pause && connection->paused) {
@@ -346,6 +352,9 @@ static void on_data(void *arg, struct sr_stream *stream, const uint8_t *data, si
     sr_count(&connection->loop->rpc->metrics.received_bytes, size);
     connection->unread_bytes += sr_stream_pending(stream) >= PRODUCE_BYTES ? size : 0;
     ssize_t failure = feed_session(connection, data, size);
+    if (connection->closing || !rpc_budget_check_backlog(connection)) {
+        return;
+    }
     if (failure < 0) {
         rpc_loop_log_client(connection->loop, "connection closed", sr_stream_peer_address(stream),
                             nghttp2_strerror((int)failure));
@@ -354,10 +363,8 @@ static void on_data(void *arg, struct sr_stream *stream, const uint8_t *data, si
         return;
     }
     /* This cannot wait for the flush, because libuv reads up to 2 MiB before that, which can be
-     * 200,000 streams. The input of HTTP/1.1 is only buffered, so it can wait. */
-    if (connection->http1 == NULL && !connection->closing) {
-        apply_backpressure(connection);
-    }
+     * 200,000 streams. */
+    apply_backpressure(connection);
     rpc_connection_mark_dirty(connection);
 }
 
@@ -387,6 +394,8 @@ static void on_close(void *arg, struct sr_stream *stream, const struct sr_err *r
     sr_check(connection->call_count == 0 && connection->response_bytes == 0);
     rpc_http1_free(connection->http1);
     nghttp2_session_del(connection->session);
+    connection->session = NULL;
+    rpc_budget_update_backlog(connection);
     unlink_connection(connection);
     release_slot(connection);
     sr_free(connection);
@@ -493,6 +502,7 @@ void rpc_connection_flush(struct rpc_connection *connection)
             rpc_connection_mark_dirty(connection); /* continue in the next iteration */
         }
     }
+    rpc_budget_update_backlog(connection);
     apply_backpressure(connection);
     if ((is_finished(connection) && !is_delivering(connection)) || connection->exceeds_share) {
         rpc_connection_close(connection, false);

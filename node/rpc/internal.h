@@ -97,6 +97,11 @@ bool rpc_call_reserve(struct sr_call *public_call, size_t size);
 bool rpc_budget_open_call(struct rpc_call *call, bool is_stream);
 /* Releases what rpc_budget_open_call accounted for. */
 void rpc_budget_close_call(struct rpc_call *call);
+/* Recounts the queued frames of @connection that its calls do not pay for. A NULL session has none.
+ */
+void rpc_budget_update_backlog(struct rpc_connection *connection);
+/* The same, after input. Returns false if it has aborted the connection, and so freed its calls. */
+bool rpc_budget_check_backlog(struct rpc_connection *connection);
 /* Charges @connection to the account of its certificate, or sets exceeds_share. */
 void rpc_budget_open_connection(struct rpc_connection *connection);
 void rpc_budget_close_connection(struct rpc_connection *connection);
@@ -184,6 +189,7 @@ struct rpc_connection {
     struct rpc_call *receiving; /* the call whose headers are arriving */
     size_t call_count;
     size_t call_bytes;       /* sum over the calls */
+    size_t backlog_bytes;    /* of queued frames that those do not pay for */
     size_t ready_count;      /* calls in READY */
     size_t large_bytes;      /* sum over the calls; at most SR_BUDGET_CONNECTION_BODIES, or one */
     size_t unadmitted_count; /* calls waiting for their window */
@@ -342,6 +348,7 @@ struct sr_rpc {
     _Atomic uint32_t message_bytes_max;              /* of a unary call */
     struct sr_gauge admitted;                        /* authenticated connections */
     struct sr_gauge admitted_by_host[SR_HOST_SLOTS]; /* the same for each host */
+    struct sr_gauge backlog_bytes;                   /* sum over the connections */
     struct rpc_acceptor acceptor;
     struct {
         struct sr_tls *tls; /* NULL: there is no console port, and the other fields are not valid */

@@ -35,6 +35,10 @@ int rpc_request_begin(nghttp2_session *session, const nghttp2_frame *frame, void
         connection->receiving = NULL; /* ignore trailers */
         return 0;
     }
+    /* This is checked for each stream, because one read can contain thousands. */
+    if (!rpc_budget_check_backlog(connection)) {
+        return NGHTTP2_ERR_CALLBACK_FAILURE;
+    }
     struct rpc_call *call = rpc_call_new(connection, frame->hd.stream_id);
     connection->receiving = call;
     connection->unread_bytes += connection->unread_bytes > 0 ? UNREAD_CALL_BYTES : 0;

@@ -17,6 +17,9 @@
 /* Smaller responses are copied into the call's reused buffer; larger ones are moved. */
 #define COPIED_REPLY_BYTES_MAX 4096
 #define TRAILERS_MAX           3
+/* A longer content type is not repeated, because its copy would wait in nghttp2 without a budget.
+ */
+#define ECHOED_TYPE_BYTES_MAX 64
 /* The largest rejected body that a client may finish. It exceeds the largest request as JSON. */
 #define DISCARDED_BYTES_MAX ((size_t)2 * SR_REQUEST_BYTES_CEILING)
 
@@ -40,7 +43,8 @@ nghttp2_nv rpc_copied_header(const char *name, struct sr_bytes value)
 static nghttp2_nv content_type_header(const struct rpc_call *call)
 {
     struct sr_bytes theirs = {call->content_type.data, call->content_type.size};
-    if (theirs.size > strlen("application/grpc") && grpc_is_content_type(theirs)) {
+    if (theirs.size > strlen("application/grpc") && theirs.size <= ECHOED_TYPE_BYTES_MAX &&
+        grpc_is_content_type(theirs)) {
         return rpc_copied_header("content-type", theirs);
     }
     return constant_header("content-type", "application/grpc");

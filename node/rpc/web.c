@@ -143,10 +143,19 @@ static void send_reply(struct rpc_call *call, const char *status, const char *ty
     begin_response(call, status, type, size, has_body ? read_body : NULL);
 }
 
+/* Pages up to this size are always sent, so that probes and errors work under memory pressure. */
+#define FREE_PAGE_BYTES ((size_t)4096)
+
 void rpc_web_respond(struct rpc_call *call, const char *status, const char *type,
                      struct sr_buf *body)
 {
     sr_check(call->state != RPC_CALL_RESPONDED && !call->streams);
+    /* A page is not dispatched, so it has not waited for the budget of the responses. */
+    if (body->size > FREE_PAGE_BYTES && !rpc_call_reserve(&call->call, body->size)) {
+        sr_buf_close(body);
+        rpc_response_reset(call, NGHTTP2_REFUSED_STREAM, SR_GRPC_RESOURCE_EXHAUSTED);
+        return;
+    }
     rpc_call_finish(call);
     rpc_metrics_record(call, SR_GRPC_OK, false);
     sr_buf_close(&call->reply);

@@ -31,7 +31,8 @@ struct rpc_head {
 
 /* @value must stay valid until the headers are submitted. */
 void rpc_head_add(struct rpc_head *head, const char *name, const char *value);
-/* Responds with @body, taking it over. @status and @type must be string literals. */
+/* Responds with @body, taking it over. @status and @type must be string literals. A large body that
+ * does not fit in the budget of the responses is dropped, and the stream is reset. */
 void rpc_web_respond(struct rpc_call *call, const char *status, const char *type,
                      struct sr_buf *body);
 void rpc_web_respond_text(struct rpc_call *call, const char *status, const char *text);

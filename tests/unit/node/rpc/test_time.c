@@ -11,6 +11,7 @@
 #include "base/clock.h"
 #include "fake_stream.h"
 #include "node/rpc/internal.h"
+#include "proto/budgets.h"
 #include "tests/unit/clock.h"
 
 static const uint8_t preface[] = "PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n\0\0\0\4\0\0\0\0";
@@ -681,6 +682,122 @@ static void open_calls_are_bounded_by_memory(void **state)
     assert_int_equal(sr_gauge_read(&rpc.metrics.call_bytes), 0);
 }
 
+/* ---- Memory that the budget of a call does not count ---- */
+
+/* Starts a call on the stream @id whose path has @size bytes, from 127 to 16,000, and does not
+ * flush. It is a gRPC call, or else a GET. */
+static void begin_with_long_path(uint32_t id, size_t size, bool is_grpc)
+{
+    static const uint8_t type[] = "\x0f\x10\x10"
+                                  "application/grpc";
+    SR_AUTO(sr_buf_close) struct sr_buf frame = {0};
+    size_t rest = size - 127; /* an integer of HPACK with a prefix of 7 bits (RFC 7541, 5.1) */
+    sr_buf_append(&frame, (uint8_t[]){0, 0, 0, NGHTTP2_HEADERS, NGHTTP2_FLAG_END_HEADERS}, 5);
+    sr_buf_append_u32(&frame, id);
+    sr_buf_append(&frame, (uint8_t[]){is_grpc ? 0x83 : 0x82, 0x87, 0x04, 0x7f}, 4);
+    sr_buf_append(&frame, (uint8_t[]){(uint8_t)(rest | 0x80), (uint8_t)(rest >> 7)}, 2);
+    memset(sr_buf_extend(&frame, size), '/', size);
+    sr_buf_append(&frame, type, is_grpc ? sizeof(type) - 1 : 0);
+    frame.data[1] = (uint8_t)((frame.size - 9) >> 8);
+    frame.data[2] = (uint8_t)(frame.size - 9);
+    fake_stream.events->on_data(fake_stream.arg, &fake_stream, frame.data, frame.size);
+}
+
+/* Opens the connection at a node whose budget of calls is used up by other connections. */
+static void open_at_full_node(void)
+{
+    fake_stream.events->on_open(fake_stream.arg, &fake_stream);
+    receive(preface, sizeof(preface));
+    sr_gauge_add(&rpc.metrics.call_bytes, (int64_t)SR_CALL_BYTES_MAX);
+}
+
+static void calls_with_large_headers_are_not_guaranteed_and_keep_none(void **state)
+{
+    (void)state;
+    open_at_full_node();
+    for (uint32_t id = 1; id < 2 * 16; id += 2) {
+        begin_with_long_path(id, 15000, true);
+    }
+    assert_in_range(loop->connections->call_bytes, 15000, 64 * 1024);
+    assert_int_equal(loop->connections->last_call->state, RPC_CALL_RESPONDED);
+    assert_int_equal(loop->connections->last_call->path.capacity, 0);
+}
+
+static void a_backlog_is_counted_until_it_is_sent(void **state)
+{
+    (void)state;
+    open_at_full_node();
+    for (uint32_t id = 1; id < 2 * 1000; id += 2) {
+        begin_with_long_path(id, 200, true);
+    }
+    assert_true(sr_gauge_read(&rpc.backlog_bytes) > 1000 * 1000);
+    rpc_loop_flush(loop);
+    assert_int_equal(sr_gauge_read(&rpc.backlog_bytes), 0);
+    assert_false(fake_stream.closed);
+}
+
+static void a_backlog_above_the_budget_aborts_its_connection(void **state)
+{
+    (void)state;
+    open_at_full_node();
+    sr_gauge_add(&rpc.backlog_bytes, (int64_t)SR_CALL_BYTES_MAX); /* of other connections */
+    for (uint32_t id = 1; !fake_stream.closed; id += 2) {
+        assert_true(id < 2 * 100);
+        begin_with_long_path(id, 200, true);
+    }
+}
+
+/* Otherwise one client's flood would end the connections of all others. */
+static void the_responses_of_admitted_calls_are_no_backlog(void **state)
+{
+    SR_AUTO(sr_buf_close) struct sr_buf input = {0};
+    (void)state;
+    fake_stream.events->on_open(fake_stream.arg, &fake_stream);
+    receive(preface, sizeof(preface));
+    sr_gauge_add(&rpc.backlog_bytes, (int64_t)SR_CALL_BYTES_MAX + 1);
+    response_size = 1;
+    for (uint32_t id = 1; id < 2 * 1000; id += 2) {
+        append_call(&input, id, NGHTTP2_DATA, 5);
+    }
+    receive(input.data, input.size);
+    assert_false(fake_stream.closed);
+}
+
+static void a_call_with_large_buffers_is_not_reused(void **state)
+{
+    static const uint8_t reset[] = {0, 0, 4, NGHTTP2_RST_STREAM, 0, 0, 0, 0, 1, 0, 0, 0, 8};
+    (void)state;
+    fake_stream.events->on_open(fake_stream.arg, &fake_stream);
+    receive(preface, sizeof(preface));
+    begin_with_long_path(1, 15000, true);
+    receive(reset, sizeof(reset));
+    begin_with_long_path(3, 200, true);
+    assert_true(loop->connections->last_call->path.capacity < 15000);
+}
+
+#define PAGE_BYTES ((size_t)100 * 1000)
+
+static bool on_large_page(void *arg, struct sr_rpc_page *page)
+{
+    (void)arg;
+    memset(sr_buf_extend(&page->body, PAGE_BYTES), 'x', PAGE_BYTES);
+    return true;
+}
+
+static void a_page_needs_the_budget_of_the_responses(void **state)
+{
+    const int64_t others = (int64_t)sr_budget(SR_BUDGET_RESPONSES);
+    (void)state;
+    loop->handler.on_page = on_large_page;
+    fake_stream.events->on_open(fake_stream.arg, &fake_stream);
+    receive(preface, sizeof(preface));
+    begin_with_long_path(1, 200, false);
+    assert_int_equal(sr_gauge_read(&rpc.metrics.response_bytes), PAGE_BYTES);
+    sr_gauge_add(&rpc.metrics.response_bytes, others);
+    begin_with_long_path(3, 200, false);
+    assert_int_equal(sr_gauge_read(&rpc.metrics.response_bytes) - others, PAGE_BYTES);
+}
+
 /* ---- Clients that ignore flow control ----
  *
  * Some versions of nghttp2 deliver the frame that exceeds the window before they reset the stream,
@@ -788,6 +905,12 @@ int main(void)
         TEST(bodies_have_a_hard_limit),
         TEST(unauthenticated_requests_leave_half_of_the_served_bytes),
         TEST(open_calls_are_bounded_by_memory),
+        TEST(calls_with_large_headers_are_not_guaranteed_and_keep_none),
+        TEST(a_backlog_is_counted_until_it_is_sent),
+        TEST(a_backlog_above_the_budget_aborts_its_connection),
+        TEST(the_responses_of_admitted_calls_are_no_backlog),
+        TEST(a_call_with_large_buffers_is_not_reused),
+        TEST(a_page_needs_the_budget_of_the_responses),
         TEST(unread_responses_are_aborted),
         TEST(a_paused_stream_may_exceed_its_window),
         TEST(a_compressed_message_may_complete_before_its_window_opens),
