@@ -507,8 +507,9 @@ void rpc_budget_close_call(struct rpc_call *call)
  * have a budget as large as that of the calls (decision 0517).
  *
  * Nothing can be rejected here, because a rejection would add to the backlog. So above the budget,
- * a connection is aborted if it has a backlog and sends more. Unauthenticated ones are aborted
- * above an eighth of it. A connection whose calls are admitted has no backlog. */
+ * the connections whose backlog exceeds an equal share of it are aborted, even if they are silent.
+ * The others are kept, because an honest client on a slow link gets a small backlog from the calls
+ * that it cancels. For unauthenticated connections, an eighth of the budget applies. */
 
 /* Memory per queued frame, including a rejected call and its stream. */
 #define FRAME_BYTES ((size_t)1536)
@@ -525,6 +526,8 @@ void rpc_budget_update_backlog(struct rpc_connection *connection)
     if (size != connection->backlog_bytes) {
         sr_gauge_add(&connection->loop->rpc->backlog_bytes,
                      (int64_t)size - (int64_t)connection->backlog_bytes);
+        sr_gauge_add(&connection->loop->rpc->backlogs,
+                     (size > 0) - (connection->backlog_bytes > 0));
         connection->backlog_bytes = size;
     }
 }
@@ -536,7 +539,12 @@ bool rpc_budget_check_backlog(struct rpc_connection *connection)
         return true;
     }
     size_t limit = sr_budget(SR_BUDGET_CALLS) / (rpc_is_unauthenticated(connection) ? 8 : 1);
-    if (held(&connection->loop->rpc->backlog_bytes) <= limit) {
+    const struct sr_rpc *rpc = connection->loop->rpc;
+    size_t total = held(&rpc->backlog_bytes);
+    size_t share = limit / held(&rpc->backlogs); /* at least this connection has one */
+    /* The shares shrink as more connections get a backlog, and those that are then above theirs are
+     * aborted only at the next tick. The second limit bounds the total until then. */
+    if (total <= limit || (connection->backlog_bytes <= share && total <= 2 * limit)) {
         return true;
     }
     rpc_connection_reject(connection, "too many unsent errors for the memory budget");

@@ -564,7 +564,8 @@ static bool is_idle_browser(const struct rpc_connection *connection, uint64_t no
 
 void rpc_connection_tick(struct rpc_connection *connection, uint64_t now_ns)
 {
-    if (connection->closing) {
+    /* A connection that is closing gracefully still has its backlog. */
+    if (!rpc_budget_check_backlog(connection) || connection->closing) {
         return;
     }
     if (connection->session != NULL && is_finished(connection)) {

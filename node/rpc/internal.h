@@ -100,7 +100,8 @@ void rpc_budget_close_call(struct rpc_call *call);
 /* Recounts the queued frames of @connection that its calls do not pay for. A NULL session has none.
  */
 void rpc_budget_update_backlog(struct rpc_connection *connection);
-/* The same, after input. Returns false if it has aborted the connection, and so freed its calls. */
+/* The same, after input and on each tick. Returns false if it has aborted the connection, and so
+ * freed its calls. */
 bool rpc_budget_check_backlog(struct rpc_connection *connection);
 /* Charges @connection to the account of its certificate, or sets exceeds_share. */
 void rpc_budget_open_connection(struct rpc_connection *connection);
@@ -349,6 +350,7 @@ struct sr_rpc {
     struct sr_gauge admitted;                        /* authenticated connections */
     struct sr_gauge admitted_by_host[SR_HOST_SLOTS]; /* the same for each host */
     struct sr_gauge backlog_bytes;                   /* sum over the connections */
+    struct sr_gauge backlogs;                        /* connections that have one */
     struct rpc_acceptor acceptor;
     struct {
         struct sr_tls *tls; /* NULL: there is no console port, and the other fields are not valid */

@@ -736,15 +736,48 @@ static void a_backlog_is_counted_until_it_is_sent(void **state)
     assert_false(fake_stream.closed);
 }
 
-static void a_backlog_above_the_budget_aborts_its_connection(void **state)
+static void any_backlog_aborts_its_connection_at_twice_the_budget(void **state)
 {
     (void)state;
     open_at_full_node();
-    sr_gauge_add(&rpc.backlog_bytes, (int64_t)SR_CALL_BYTES_MAX); /* of other connections */
+    sr_gauge_add(&rpc.backlog_bytes, 2 * (int64_t)SR_CALL_BYTES_MAX); /* of other connections */
     for (uint32_t id = 1; !fake_stream.closed; id += 2) {
         assert_true(id < 2 * 100);
         begin_with_long_path(id, 200, true);
     }
+}
+
+/* Leaves the connection with @count unsent errors, at a node whose other 100 connections have just
+ * exceeded the budget of the backlogs. */
+static void hold_backlog_beside_others(uint32_t count)
+{
+    const size_t unread_bytes = 1024 * 1024;
+    open_at_full_node();
+    fake_stream.stuck = true;
+    memset(sr_buf_extend(&fake_stream.out, unread_bytes), 0, unread_bytes);
+    for (uint32_t id = 1; id < 2 * count; id += 2) {
+        begin_with_long_path(id, 200, true);
+    }
+    assert_false(fake_stream.closed);
+    sr_gauge_add(&rpc.backlog_bytes, (int64_t)SR_CALL_BYTES_MAX);
+    sr_gauge_add(&rpc.backlogs, 100);
+}
+
+static void a_backlog_within_its_share_keeps_the_connection(void **state)
+{
+    (void)state;
+    hold_backlog_beside_others(500);
+    begin_with_long_path(2001, 200, true);
+    tick_at(1);
+    assert_false(fake_stream.closed);
+}
+
+static void a_backlog_above_its_share_aborts_a_silent_connection(void **state)
+{
+    (void)state;
+    hold_backlog_beside_others(4000);
+    tick_at(1);
+    assert_true(fake_stream.closed);
 }
 
 /* Otherwise one client's flood would end the connections of all others. */
@@ -754,7 +787,7 @@ static void the_responses_of_admitted_calls_are_no_backlog(void **state)
     (void)state;
     fake_stream.events->on_open(fake_stream.arg, &fake_stream);
     receive(preface, sizeof(preface));
-    sr_gauge_add(&rpc.backlog_bytes, (int64_t)SR_CALL_BYTES_MAX + 1);
+    sr_gauge_add(&rpc.backlog_bytes, 2 * (int64_t)SR_CALL_BYTES_MAX + 1);
     response_size = 1;
     for (uint32_t id = 1; id < 2 * 1000; id += 2) {
         append_call(&input, id, NGHTTP2_DATA, 5);
@@ -907,7 +940,9 @@ int main(void)
         TEST(open_calls_are_bounded_by_memory),
         TEST(calls_with_large_headers_are_not_guaranteed_and_keep_none),
         TEST(a_backlog_is_counted_until_it_is_sent),
-        TEST(a_backlog_above_the_budget_aborts_its_connection),
+        TEST(any_backlog_aborts_its_connection_at_twice_the_budget),
+        TEST(a_backlog_within_its_share_keeps_the_connection),
+        TEST(a_backlog_above_its_share_aborts_a_silent_connection),
         TEST(the_responses_of_admitted_calls_are_no_backlog),
         TEST(a_call_with_large_buffers_is_not_reused),
         TEST(a_page_needs_the_budget_of_the_responses),
