@@ -1,13 +1,17 @@
 # SPDX-License-Identifier: Apache-2.0
 """Tests that a node with 256 MiB of memory delays or rejects requests that do not fit, and stays within its limit."""
 
+import contextlib
+import socket
 from concurrent.futures import ThreadPoolExecutor
 
 import grpc
 import pytest
 from etcd3.etcdrpc import rpc_pb2, rpc_pb2_grpc
 
-from harness.cluster import LONG_TIMEOUT_S, WAIT_TIMEOUT_S, Cluster
+from harness import http2
+from harness.admin import metric
+from harness.cluster import LONG_TIMEOUT_S, WAIT_TIMEOUT_S, Cluster, wait_for
 from harness.process import peak_mib
 
 pytestmark = pytest.mark.on_disk
@@ -17,8 +21,8 @@ VALUE = bytes(MIB)
 
 
 @pytest.fixture
-def node(tmp_path):
-    cluster = Cluster(tmp_path, 1, client={"request_timeout": "1m"})
+def node(tmp_path, request):
+    cluster = Cluster(tmp_path, 1, client={"request_timeout": "1m", **getattr(request, "param", {})})
     try:
         cluster.top_level["memory_limit_bytes"] = 256 * MIB
         cluster.nodes[0].write_config()
@@ -61,6 +65,38 @@ def test_one_watch_too_many_fails_and_other_calls_work(node):
         assert "too many open calls" in failure.value.details()
         assert len(calls) > 1000
         assert rpc_pb2_grpc.KVStub(channel).Range(rpc_pb2.RangeRequest(key=b"k"), timeout=WAIT_TIMEOUT_S).count == 0
+
+
+def connect(node):
+    plain = socket.create_connection((node.address, node.client_port), WAIT_TIMEOUT_S)
+    stream = node.cluster.tls_context().wrap_socket(plain, server_hostname="localhost")
+    stream.sendall(http2.PREFACE + http2.settings())
+    return stream
+
+
+def calls_with_large_headers(count):
+    """Returns the start of that many calls. Each refers eight times to one header of 4,000 bytes in the HPACK table."""
+    insertion = b"\x40\x01x\x7f\xa1\x1e" + b"a" * 4000  # RFC 7541, 6.2.1
+    blocks = [(b"" if i else insertion) + b"\xbe" * 8 + http2.request(b"/etcdserverpb.KV/Range") for i in range(count)]
+    return b"".join(http2.frame(http2.HEADERS, http2.END_HEADERS, 2 * i + 1, block) for i, block in enumerate(blocks))
+
+
+@pytest.mark.parametrize("node", [{"threads": 8}], indirect=True)
+def test_floods_of_each_thread_in_turn_stay_within_the_limit(node):
+    """Each thread has its own arena of malloc, which keeps what the thread has freed."""
+    flood = calls_with_large_headers(3000)
+    streams = [connect(node) for _ in range(8 * 12)]  # the node assigns them to its threads in turn
+    for thread in range(8):
+        for stream in streams[thread::8]:
+            with contextlib.suppress(OSError):  # the node may abort it
+                stream.sendall(flood)
+        for stream in streams[thread::8]:
+            with contextlib.suppress(OSError), stream:
+                stream.sendall(http2.frame(http2.PING, payload=bytes(8)))
+                next(found for found in http2.receive(stream) if found[0] == http2.PING)
+        wait_for(lambda: metric(node, "client_open_calls") == 0, "the calls to end")
+    assert peak_mib(node) < 256
+    node.cluster.still_serves()
 
 
 @pytest.mark.parametrize("in_txn, count", [(False, 200), (True, 120)])
