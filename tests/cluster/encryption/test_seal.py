@@ -290,9 +290,9 @@ def test_the_admin_port_opens_if_the_configuration_is_repaired_just_before_an_un
     node.config_path.write_text("half: [")
     node.process.send_signal(signal.SIGUSR2)
     wait_for(lambda: "setup is incomplete" in node.log(), "a seal without a configuration")
-    node.config_path.write_text(
-        valid.replace(f"file: {node.master_key_path}", f"command: until test -e {go}; do sleep 0.1; done; false")
-    )
+    # The test can end, and its directory be removed, before the command has seen the file.
+    command = f"while test -d {node.dir} && test ! -e {go}; do sleep 0.1; done; false"
+    node.config_path.write_text(valid.replace(f"file: {node.master_key_path}", f"command: {command}"))
     with Command(one_node).start("node", "unseal", "--config", node.config_path):
         wait_for(lambda: is_sealed(node, "unsealing"), "the node to report that it is unsealing")
         go.touch()
