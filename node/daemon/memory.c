@@ -49,8 +49,8 @@ static uint64_t anonymous_bytes(void)
     return pages[1] > pages[2] ? (pages[1] - pages[2]) * (uint64_t)sysconf(_SC_PAGESIZE) : 0;
 }
 
-/* A trim briefly locks each arena. So it needs a growth by an eighth of the limit since the last
- * one, and a node with a steady load makes none. */
+/* A trim locks each arena for up to tens of milliseconds. So it needs some growth since the last
+ * one, which is smaller when less room is left. */
 static void *watch_memory(void *arg)
 {
     uint64_t lowest = anonymous_bytes(); /* since the last trim */
@@ -58,7 +58,8 @@ static void *watch_memory(void *arg)
     while (sr_clock_sleep(WATCH_INTERVAL_MS, NULL)) {
         uint64_t bytes = anonymous_bytes();
         lowest = bytes < lowest ? bytes : lowest;
-        if (bytes - lowest > sr_budgets_memory() / 8) {
+        uint64_t limit = sr_budgets_memory();
+        if (bytes - lowest > limit / (bytes > limit / 2 ? 32 : 8)) {
             sr_memory_release();
             lowest = anonymous_bytes();
         }

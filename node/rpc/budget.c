@@ -543,8 +543,12 @@ bool rpc_budget_check_backlog(struct rpc_connection *connection)
     size_t total = held(&rpc->backlog_bytes);
     size_t share = limit / held(&rpc->backlogs); /* at least this connection has one */
     /* The shares shrink as more connections get a backlog, and those that are then above theirs are
-     * aborted only at the next tick. The second limit bounds the total until then. */
-    if (total <= limit || (connection->backlog_bytes <= share && total <= 2 * limit)) {
+     * aborted only at the next tick. So above twice the budget, the share is at once as small as it
+     * can become. */
+    if (total > 2 * limit) {
+        share = connection->admitted ? limit / rpc->connections_max : 0;
+    }
+    if (total <= limit || connection->backlog_bytes <= share) {
         return true;
     }
     rpc_connection_reject(connection, "too many unsent errors for the memory budget");

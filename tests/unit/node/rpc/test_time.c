@@ -736,15 +736,17 @@ static void a_backlog_is_counted_until_it_is_sent(void **state)
     assert_false(fake_stream.closed);
 }
 
-static void any_backlog_aborts_its_connection_at_twice_the_budget(void **state)
+static void only_the_smallest_share_is_left_at_twice_the_budget(void **state)
 {
     (void)state;
     open_at_full_node();
     sr_gauge_add(&rpc.backlog_bytes, 2 * (int64_t)SR_CALL_BYTES_MAX); /* of other connections */
-    for (uint32_t id = 1; !fake_stream.closed; id += 2) {
-        assert_true(id < 2 * 100);
-        begin_with_long_path(id, 200, true);
+    rpc.connections_max = SR_CONNECTIONS_MAX;
+    uint32_t count = 0;
+    for (; !fake_stream.closed && count < 1000; count++) {
+        begin_with_long_path(2 * count + 1, 200, true);
     }
+    assert_in_range(count, 100, 150); /* the first 16 are admitted, and pay for 32 more frames */
 }
 
 /* Leaves the connection with @count unsent errors, at a node whose other 100 connections have just
@@ -940,7 +942,7 @@ int main(void)
         TEST(open_calls_are_bounded_by_memory),
         TEST(calls_with_large_headers_are_not_guaranteed_and_keep_none),
         TEST(a_backlog_is_counted_until_it_is_sent),
-        TEST(any_backlog_aborts_its_connection_at_twice_the_budget),
+        TEST(only_the_smallest_share_is_left_at_twice_the_budget),
         TEST(a_backlog_within_its_share_keeps_the_connection),
         TEST(a_backlog_above_its_share_aborts_a_silent_connection),
         TEST(the_responses_of_admitted_calls_are_no_backlog),
