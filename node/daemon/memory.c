@@ -50,7 +50,7 @@ static uint64_t anonymous_bytes(void)
 }
 
 /* A trim locks each arena for up to tens of milliseconds. So it needs some growth since the last
- * one, which is smaller when less room is left. */
+ * one, which is smaller near the limit. */
 static void *watch_memory(void *arg)
 {
     uint64_t lowest = anonymous_bytes(); /* since the last trim */
