@@ -160,7 +160,7 @@ struct rpc_connection {
     uint8_t first_bytes[4];   /* buffered until the protocol is known */
     size_t first_size;
     struct sr_handshake handshake; /* pending until admitted; its host stays valid */
-    bool dirty;        /* it is in its loop's list for the next flush */
+    bool dirty;                    /* it is in its loop's list for the next flush */
     bool admitted;     /* has a certificate or a login; counts against connections_max */
     bool is_console;   /* it came to the console port */
     bool is_anonymous; /* these two as in struct sr_call */
