@@ -2,8 +2,10 @@
 """Tests that a node with 256 MiB of memory delays or rejects requests that do not fit, and stays within its limit."""
 
 import contextlib
+import re
 import socket
 from concurrent.futures import ThreadPoolExecutor
+from pathlib import Path
 
 import grpc
 import pytest
@@ -81,6 +83,25 @@ def calls_with_large_headers(count):
     return b"".join(http2.frame(http2.HEADERS, http2.END_HEADERS, 2 * i + 1, block) for i, block in enumerate(blocks))
 
 
+def wait_for_memory_check(node):
+    """Waits until the thread that returns freed memory has run. A busy machine could otherwise delay it by several floods."""
+    [task] = [
+        path.parent for path in Path(f"/proc/{node.process.pid}/task").glob("*/comm") if name_of(path) == "sr-memory"
+    ]
+
+    def sleeps():
+        return int(re.search(r"^voluntary_ctxt_switches:\s*(\d+)", (task / "status").read_text(), re.M)[1])
+
+    before = sleeps()
+    wait_for(lambda: sleeps() >= before + 6, "a check of the memory")  # it sleeps twice between two checks
+
+
+def name_of(comm):
+    with contextlib.suppress(OSError):  # a short thread may have ended
+        return comm.read_text().strip()
+    return None
+
+
 @pytest.mark.parametrize("node", [{"threads": 8}], indirect=True)
 def test_floods_of_each_thread_in_turn_stay_within_the_limit(node):
     """Each thread has its own arena of malloc, which keeps what the thread has freed."""
@@ -95,6 +116,7 @@ def test_floods_of_each_thread_in_turn_stay_within_the_limit(node):
                 stream.sendall(http2.frame(http2.PING, payload=bytes(8)))
                 next(found for found in http2.receive(stream) if found[0] == http2.PING)
         wait_for(lambda: metric(node, "client_open_calls") == 0, "the calls to end")
+        wait_for_memory_check(node)
     assert peak_mib(node) < 256
     node.cluster.still_serves()
 
