@@ -546,7 +546,9 @@ bool rpc_budget_check_backlog(struct rpc_connection *connection)
      * aborted only at the next tick. So above twice the budget, the share is at once as small as it
      * can become. */
     if (total > 2 * limit) {
-        share = connection->admitted ? limit / rpc->connections_max : 0;
+        size_t smallest = connection->admitted ? limit / rpc->connections_max : 0;
+        /* After a reload, more connections can be open than the maximum permits. */
+        share = smallest < share ? smallest : share;
     }
     if (total <= limit || connection->backlog_bytes <= share) {
         return true;

@@ -782,6 +782,17 @@ static void a_backlog_above_its_share_aborts_a_silent_connection(void **state)
     assert_true(fake_stream.closed);
 }
 
+/* After a reload has lowered the maximum, more connections can be open than it permits. */
+static void a_low_maximum_of_connections_does_not_enlarge_the_share(void **state)
+{
+    (void)state;
+    hold_backlog_beside_others(4000);
+    sr_gauge_add(&rpc.backlog_bytes, (int64_t)SR_CALL_BYTES_MAX);
+    rpc.connections_max = 2;
+    tick_at(1);
+    assert_true(fake_stream.closed);
+}
+
 /* Otherwise one client's flood would end the connections of all others. */
 static void the_responses_of_admitted_calls_are_no_backlog(void **state)
 {
@@ -945,6 +956,7 @@ int main(void)
         TEST(only_the_smallest_share_is_left_at_twice_the_budget),
         TEST(a_backlog_within_its_share_keeps_the_connection),
         TEST(a_backlog_above_its_share_aborts_a_silent_connection),
+        TEST(a_low_maximum_of_connections_does_not_enlarge_the_share),
         TEST(the_responses_of_admitted_calls_are_no_backlog),
         TEST(a_call_with_large_buffers_is_not_reused),
         TEST(a_page_needs_the_budget_of_the_responses),
