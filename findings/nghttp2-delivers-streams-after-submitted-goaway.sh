@@ -3,7 +3,7 @@
 #
 # nghttp2_submit_goaway fixes the last stream ID, but only queues the frame. A request that arrives before the next
 # nghttp2_session_mem_send reaches the server's callbacks as usual. The client is then informed that this stream was
-# refused, which permits a retry (RFC 9113, 6.8). A server that delays its sends must reject such streams itself.
+# rejected, which permits a retry (RFC 9113, 6.8). A server that delays its sends must reject such streams itself.
 #
 # Seen:
 #   delivered=1 last_stream_id=0 client_error=REFUSED_STREAM
