@@ -13,7 +13,8 @@ data_dir: /var/lib/strongroom
 
 # The memory that the node derives its budgets from, at least 256 MiB (docs/operations/sizing.md).
 # The default and the maximum is the cgroup's limit or the machine's memory. Below 3 GiB, it also caps
-# client.max_connections, unstable.memtable_bytes, and unstable.index_buffer_entries.
+# client.max_connections, unstable.memtable_bytes, and unstable.index_buffer_entries. Set it to half of
+# the memory to allow for floods from clients with credentials.
 # memory_limit_bytes: 268435456
 
 # The keys of this node. The policy has the ages at which they are rotated.
@@ -113,7 +114,7 @@ client:
     # crl: /etc/strongroom/tls/ca.crl
     # When a list has expired: reject new connections with certificates from its CA, or only warn.
     crl_expired: reject
-  # Event loop threads, 0 to 8. 0: one for every two cores, at most 8.
+  # Event loop threads, 0 to 8. 0: one for every two cores, but at most one for every 256 MiB of memory.
   threads: 0
   # Open connections, 1 to 10000, of about 100 KiB each. Further ones are closed immediately. One host
   # can use three quarters of them. The node needs this many open files plus 704 (LimitNOFILE).

@@ -15,6 +15,10 @@ static const struct {
     size_t limit;
     uint64_t divisor; /* of the memory; for a count, times the bytes of one item */
 } shares[SR_BUDGET_COUNT] = {
+    /* Each loop keeps memory that no other budget counts, such as the free parts of its arena.
+     * Under the same load, a node with 256 MiB took 208 MiB with one loop, and 269 MiB with eight.
+     */
+    [SR_BUDGET_CLIENT_LOOPS] = {SR_CLIENT_LOOPS_MAX, SR_MEMORY_BYTES_MIN},
     [SR_BUDGET_CONNECTIONS] = {SR_CONNECTIONS_MAX, UINT64_C(4) * 100 * 1024},
     [SR_BUDGET_CALLS] = {SR_CALL_BYTES_MAX, 8},
     [SR_BUDGET_BODIES] = {SR_BODY_BYTES_MAX, 16},

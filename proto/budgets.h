@@ -15,7 +15,8 @@
 
 /* In bytes, unless noted otherwise. */
 enum sr_budget {
-    SR_BUDGET_CONNECTIONS, /* a count */
+    SR_BUDGET_CLIENT_LOOPS, /* a count, which limits only the default of client.threads */
+    SR_BUDGET_CONNECTIONS,  /* a count */
     SR_BUDGET_CALLS,
     SR_BUDGET_BODIES,
     SR_BUDGET_CONNECTION_BODIES,

@@ -128,6 +128,8 @@
 /* Client connections per node, at about 100 KiB each when idle. One host may use three quarters of
  * them, so that it cannot lock out all others. */
 #define SR_CONNECTIONS_MAX 10000
+/* Event loops that serve the client port, each on its own thread. */
+#define SR_CLIENT_LOOPS_MAX 8
 /* The networks in client.trusted_proxies. Each new connection is compared with all of them. */
 #define SR_TRUSTED_PROXIES_MAX 64
 /* Additional connections that have not yet presented a certificate. At this limit, silent and old

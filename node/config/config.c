@@ -12,7 +12,6 @@
 #include <openssl/evp.h>
 #include <stdlib.h>
 #include <string.h>
-#include <unistd.h>
 
 #include "base/alloc.h"
 #include "base/buf.h"
@@ -20,6 +19,7 @@
 #include "base/dir.h"
 #include "node/config/schema.h"
 #include "node/config/validate.h"
+#include "proto/budgets.h"
 #include "proto/file_names.h"
 #include "storage/encryption/algorithms.h"
 #include "storage/encryption/archive_key.h"
@@ -286,11 +286,15 @@ void sr_config_set_members(struct sr_config *config, struct sr_config_member *me
     sr_check(sr_config_self(config)->name == own_name);
 }
 
-unsigned sr_config_client_threads(const struct sr_config *config, unsigned max)
+unsigned sr_config_client_threads(const struct sr_config *config, long cores)
 {
-    long cores = sysconf(_SC_NPROCESSORS_ONLN);
-    unsigned count = config->client.threads != 0 ? config->client.threads : (unsigned)cores / 2;
-    return count < 1 ? 1 : count > max ? max : count;
+    if (config->client.threads != 0) {
+        return config->client.threads;
+    }
+    /* A small container sees all cores of a large host, and has no memory for so many loops. */
+    long affordable = (long)sr_budget(SR_BUDGET_CLIENT_LOOPS);
+    long count = cores / 2 < affordable ? cores / 2 : affordable;
+    return count < 1 ? 1 : (unsigned)count;
 }
 
 const struct sr_config_member *sr_config_self(const struct sr_config *config)

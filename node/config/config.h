@@ -176,9 +176,9 @@ void sr_config_set_defaults(struct sr_config *config);
  * node's current entry, with the same pointers. The other current entries are freed. */
 void sr_config_set_members(struct sr_config *config, struct sr_config_member *members,
                            unsigned count);
-/* Returns the number of client event loops: client.threads, or half the cores if that is 0, and at
- * most @max. */
-unsigned sr_config_client_threads(const struct sr_config *config, unsigned max);
+/* Returns the number of client event loops: 1 to SR_CLIENT_LOOPS_MAX. It is client.threads, or if
+ * that is 0, half of @cores within the memory budget. @cores is negative if it is unknown. */
+unsigned sr_config_client_threads(const struct sr_config *config, long cores);
 /* Returns the source of the master key. It borrows strings from @config. */
 struct sr_master_key_source sr_config_master_key(const struct sr_config *config);
 /* Returns this node's entry in cluster.members. */

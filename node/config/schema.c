@@ -14,6 +14,7 @@
 #include "proto/certificate/name.h"
 #include "proto/confirmation_code.h"
 #include "proto/level.h"
+#include "proto/limits.h"
 #include "proto/member.h"
 #include "storage/policy/table.h"
 #include "storage/policy/web_origin.h"
@@ -157,7 +158,7 @@ static const struct sr_config_key config_keys[] = {
 
     TEXT("client.listen", client.listen, .check = address, REQUIRED),
     TLS("client.tls", client.tls),
-    NUMBER("client.threads", client.threads, 0, 8, 0),
+    NUMBER("client.threads", client.threads, 0, SR_CLIENT_LOOPS_MAX, 0),
     NUMBER("client.max_connections", client.max_connections, 1, SR_CONNECTIONS_MAX, SR_CONNECTIONS_MAX, RELOAD),
     LIST("client.trusted_proxies", client.trusted_proxies, OF(ip_network), 0, SR_TRUSTED_PROXIES_MAX, RELOAD),
     DURATION("client.request_timeout", client.request_timeout_ms, 100, 10 * MINUTE, 0, RELOAD), /* see derive_defaults */

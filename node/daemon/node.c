@@ -13,6 +13,7 @@
 #include <semaphore.h>
 #include <stdatomic.h>
 #include <sys/statvfs.h>
+#include <unistd.h>
 
 #include "base/alloc.h"
 #include "base/check.h"
@@ -150,7 +151,7 @@ static int open_console_port(struct sr_node *node, struct sr_err *err)
 static int open_client_loops(struct sr_node *node, struct sr_err *err)
 {
     struct sr_tls_files tls = {.port = sr_certificates_port(node->certificates, SR_PORT_CLIENT)};
-    node->loop_count = sr_config_client_threads(node->config, LOOPS_MAX);
+    node->loop_count = sr_config_client_threads(node->config, sysconf(_SC_NPROCESSORS_ONLN));
     struct sr_rpc_options options = {
         .listen = node->config->client.listen,
         .tls = &tls,
@@ -353,7 +354,7 @@ static int start_components(struct sr_node *node, struct sr_repair_memory *repai
     SR_TRY(open_client_loops(node, err));
     node->clock_guard = sr_clock_guard_start(&node->dir, node->config);
     /* Everything that receives results from consensus must be registered before it starts. */
-    uint64_t loop_origins[LOOPS_MAX] = {0};
+    uint64_t loop_origins[SR_CLIENT_LOOPS_MAX] = {0};
     for (unsigned i = 0; i < node->loop_count; i++) {
         loop_origins[i] = sr_origins_add(&node->origins, sr_rpc_mailbox(node->rpc, i));
     }

@@ -29,8 +29,7 @@
 #include "node/failover/later_rows.h"
 #include "node/failover/statement.h"
 #include "node/snapshot/snapshots.h"
-
-#define LOOPS_MAX 8
+#include "proto/limits.h"
 
 /* How many concurrent runs of a promotion can each keep a result. With only one, two operators
  * would replace each other's, and neither might ever get it. */
@@ -84,7 +83,7 @@ struct sr_node {
     struct sr_watch_metrics watch_metrics;
     struct sr_wait_clocks wait_clocks;
     struct sr_slow_log *slow_log;
-    struct sr_api *services[LOOPS_MAX];
+    struct sr_api *services[SR_CLIENT_LOOPS_MAX];
     struct sr_admin_options pages;
     struct sr_admin *admin;
     struct sr_certificates *certificates;

@@ -215,7 +215,7 @@ void sr_node_start_services(struct sr_node *node, const uint64_t *loop_origins)
     sr_initial_members_describe(config, &node->initial_members);
     describe_services(node, &node->api_env);
     describe_node(node);
-    sr_check(node->loop_count <= LOOPS_MAX);
+    sr_check(node->loop_count <= SR_CLIENT_LOOPS_MAX);
     for (unsigned i = 0; i < node->loop_count; i++) {
         node->services[i] =
             sr_api_new(&node->api_env, loop_origins[i], sr_rpc_mailbox(node->rpc, i));

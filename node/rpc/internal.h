@@ -28,8 +28,6 @@
 #include "proto/limits.h"
 #include "proto/to_json.h"
 
-#define RPC_LOOPS_MAX 8
-
 struct rpc_loop;
 struct rpc_http1; /* http1.h */
 
@@ -368,7 +366,7 @@ struct sr_rpc {
     pthread_cond_t drain_cond;
     unsigned undrained; /* loops that may still have calls */
     unsigned loop_count;
-    struct rpc_loop loops[RPC_LOOPS_MAX];
+    struct rpc_loop loops[SR_CLIENT_LOOPS_MAX];
 };
 
 /* Returns what the peer of the accepted socket @fd must do about a PROXY header. Any thread. */

@@ -91,7 +91,7 @@ struct sr_rpc;
 struct sr_rpc_options {
     const char *listen; /* host:port */
     const struct sr_tls_files *tls;
-    unsigned loop_count;      /* 1 .. 8 */
+    unsigned loop_count;      /* 1 .. SR_CLIENT_LOOPS_MAX */
     size_t connections_max;   /* 0: SR_CONNECTIONS_MAX */
     size_t request_bytes_max; /* 0: SR_REQUEST_BYTES_MAX. A message may have 512 KiB more */
 };

@@ -49,7 +49,7 @@ static int open_components(struct sr_rpc *rpc, const struct sr_rpc_options *opti
 
 int sr_rpc_open(const struct sr_rpc_options *options, struct sr_rpc **ret, struct sr_err *err)
 {
-    sr_check(options->loop_count >= 1 && options->loop_count <= RPC_LOOPS_MAX);
+    sr_check(options->loop_count >= 1 && options->loop_count <= SR_CLIENT_LOOPS_MAX);
     SR_AUTO_PTR(sr_rpc_free) struct sr_rpc *rpc = rpc_new(options);
     SR_TRY(sr_tls_server_new(options->tls, "h2,http/1.1,http/1.0", true, &rpc->tls, err));
     SR_TRY(open_components(rpc, options, err));

@@ -11,6 +11,7 @@
 #include <unistd.h>
 
 #include "node/config/config.h"
+#include "proto/budgets.h"
 #include "storage/policy/diff.h"
 #include "tests/unit/cmocka.h"
 
@@ -740,11 +741,35 @@ static void test_documented_backup(void **state)
     free(text);
 }
 
+/* With eight loops, ordinary load took a container of 256 MiB above its limit. */
+static void test_default_threads_fit_the_memory(void **state)
+{
+    static const struct {
+        uint64_t memory_mib; /* 0: not limited */
+        long cores;
+        unsigned setting;
+        unsigned threads;
+    } cases[] = {
+        {0, -1, 0, 1},   {0, 1, 0, 1},    {0, 6, 0, 3},     {0, 64, 0, 8},    {128, 64, 0, 1},
+        {256, 64, 0, 1}, {1024, 4, 0, 2}, {1024, 64, 0, 4}, {2048, 64, 0, 8}, {256, 2, 8, 8},
+    };
+    (void)state;
+    struct sr_config *config = load_text(good);
+    for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++) {
+        sr_budgets_set_memory(cases[i].memory_mib << 20);
+        config->client.threads = cases[i].setting;
+        assert_int_equal(sr_config_client_threads(config, cases[i].cores), cases[i].threads);
+    }
+    sr_budgets_set_memory(0);
+    sr_config_free(config);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_reads_fields),
         cmocka_unit_test(test_defaults),
+        cmocka_unit_test(test_default_threads_fit_the_memory),
         cmocka_unit_test(test_reads_overrides_of_defaults),
         cmocka_unit_test(test_loopback_admin_needs_no_tls),
         cmocka_unit_test(test_backup),
