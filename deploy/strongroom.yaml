@@ -13,8 +13,8 @@ data_dir: /var/lib/strongroom
 
 # The memory that the node derives its budgets from, at least 256 MiB (docs/operations/sizing.md).
 # The default and the maximum is the cgroup's limit or the machine's memory. Below 3 GiB, it also caps
-# client.max_connections, unstable.memtable_bytes, and unstable.index_buffer_entries. Set it to half of
-# the memory to allow for floods from clients with credentials.
+# client.max_connections, unstable.memtable_bytes, and unstable.index_buffer_entries. With 512 MiB or more,
+# set it to half of the memory to allow for floods from clients with credentials.
 # memory_limit_bytes: 268435456
 
 # The keys of this node. The policy has the ages at which they are rotated.
