@@ -30,8 +30,8 @@ def renew_what_expires(life):
             credentials.rotate_master_key(life, machine)
 
 
-def shift_clock(life, days):
-    life.day += days
+def shift_clock(life):
+    life.day += SEASON_DAYS
     with open(life.dir / "clock", "r+b") as file, mmap.mmap(file.fileno(), 8) as page:
         # This is a single store, so no process can read half of it.
         ctypes.c_int64.from_buffer(page).value = life.day * DAY_S * 10**9
@@ -55,24 +55,14 @@ def has_backup_of_today(life):
     return any(folder_of(key) == "full" and key.endswith(".srm") and at > time.time() - DAY_S for key, at in objects)
 
 
-def wait_tested_backup(life):
-    life.wait(lambda: has_backup_of_today(life) and life.has_tested_backup(), "a scheduled backup and its restore test")
-
-
-def pass_days(life, days):
-    """Returns the last revision before those days."""
+def season(life):
+    renew_what_expires(life)
     with life.application.paused:  # no real call lasts for months
         revision = life.application.revision()
         life.wait_backed_up()
-        shift_clock(life, days)
+        shift_clock(life)
     life.application.admit()
-    return revision
-
-
-def season(life, wait_backup=wait_tested_backup):
-    renew_what_expires(life)
-    revision = pass_days(life, SEASON_DAYS)
     life.application.work(40)
     wait_data_keys(life)
-    wait_backup(life)
+    life.wait(lambda: has_backup_of_today(life) and life.has_tested_backup(), "a scheduled backup and its restore test")
     life.wait(lambda: life.metrics(life.voters[0])["compact_revision"] >= revision, f"a compaction to {revision}")

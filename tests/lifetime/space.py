@@ -2,25 +2,22 @@
 """The events in which the store becomes large, and the disks fill until an alert fires. Up to that point, a node must be able to
 maintain itself."""
 
-import functools
 import re
 
 from harness.alerts import RULES
 from lifetime import seasons
 
-FULL_INTERVAL_DAYS = 7  # the default of backup.consolidation.full_interval
 SCAN_BYTES = 128 << 10
 STEP_BYTES = 12 << 20  # less than the retention of the Raft log, which is truncated only periodically
-
-
-def has_consolidated_backup(life):
-    return life.operator.json("backup status", check=False)["targets"][0].get("consolidated", {}).get("completed")
 
 
 def count_as_large(life):
     """From here on, the cluster makes consolidated backups."""
     life.operator.apply_policy({"backup.consolidation.min_bytes": 1})
-    life.wait(lambda: has_consolidated_backup(life), "a consolidated backup")
+    life.wait(
+        lambda: life.operator.json("backup status", check=False)["targets"][0]["consolidated"]["completed"],
+        "a consolidated backup",
+    )
 
 
 def threshold(condition):
@@ -52,17 +49,15 @@ def fill(life, client, margin_bytes):
         life.wait_flushed()
 
 
-def rejections(life):
-    """Returns how many restore tests have lacked disk space since the nodes started."""
-    samples = [sample for machine in life.machines for sample in life.metrics(machine).items()]
-    return sum(value for name, value in samples if name.startswith("restore_test") and '"disk"' in name)
-
-
 def check_restore_test(life):
-    before = rejections(life)
+    def rejections():
+        samples = [sample for machine in life.machines for sample in life.metrics(machine).items()]
+        return sum(value for name, value in samples if name.startswith("restore_test") and '"disk"' in name)
+
+    before = rejections()
     life.create_backup()
-    life.wait(lambda: rejections(life) > before or life.has_tested_backup(), "a restore test")
-    assert rejections(life) <= before, "no space alert fires, but a restore test was rejected for lack of space"
+    life.wait(lambda: rejections() > before or life.has_tested_backup(), "a restore test")
+    assert rejections() <= before, "no space alert fires, but a restore test was rejected for lack of space"
 
 
 def check_rotation(life):
@@ -78,23 +73,6 @@ def check_rotation(life):
     life.wait(is_rotated, f"the rotation of the data key of {name}")
 
 
-def wait_backup_with_scans(life, earlier_rejections):
-    """The first backup after the deletion can still have the scans. In a large store, the consolidated backup of the same
-    time has them too. If that is complete first, the restore test needs space for both, which the disk does not have
-    (docs/operations/large-stores.md). The next weekly backup must then be tested without a person."""
-    life.wait(
-        lambda: (
-            seasons.has_backup_of_today(life) and (life.has_tested_backup() or rejections(life) > earlier_rejections)
-        ),
-        "a scheduled backup, and the attempt to test it",
-    )
-    if not life.has_tested_backup():
-        assert has_consolidated_backup(life), "a restore test of a full backup alone was rejected for lack of space"
-        print("(untested for a week)", end=" ")
-        seasons.pass_days(life, FULL_INTERVAL_DAYS + 1)
-        seasons.wait_tested_backup(life)
-
-
 def fill_disks(life):
     """Lasts a season, after which the deleted scans are compacted."""
     with life.application.connect("scanner") as scanner:
@@ -104,5 +82,5 @@ def fill_disks(life):
         fill(life, scanner, margin_bytes=0)
         life.application.wait_progress()
         life.operator.run("del scans/ --prefix --yes", client="scanner")
-    seasons.season(life, wait_backup=functools.partial(wait_backup_with_scans, earlier_rejections=rejections(life)))
+    seasons.season(life)
     life.wait(lambda: bytes_until_alert(life) > 0, "the space alert to end")
