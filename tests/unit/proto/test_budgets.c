@@ -24,7 +24,8 @@ static void only_small_nodes_have_lower_budgets(void **state)
         assert_int_equal(sr_budget_cap(budget, 8 * full), 8 * full);
         assert_in_range(budget_at(256 * MIB, budget), 1, full / 2);
         assert_int_equal(budget_at(1, budget), budget_at(256 * MIB, budget));
-        assert_int_equal(sr_budget_cap(budget, 1), 1);
+        size_t small = budget == SR_BUDGET_CLIENT_LOOPS ? 1 : 16; /* fits even the least memory */
+        assert_int_equal(sr_budget_cap(budget, small), small);
     }
 }
 
