@@ -12,7 +12,8 @@
  *
  * The test usually shares its disk with a running node. So it checks the space first, writes its
  * downloads back to the disk as they arrive, and deletes its files in steps. Writing or freeing
- * gigabytes at once would stall the node's syncs.
+ * gigabytes at once would stall the node's syncs. That disk has space for only one copy of the
+ * state, so the consolidated backups, which overlap, are streamed instead of fetched.
  */
 #include "storage/backup/restore/restore_test.h"
 
@@ -47,6 +48,7 @@ struct test_run {
     struct sr_restore_test_result *result;
     struct sr_plan *plan;
     struct sr_fetch fetch;
+    struct sr_archive_stream consolidated;
     char fetched[PATH_MAX];
     char state[PATH_MAX];
     char keyring_path[PATH_MAX];
@@ -54,23 +56,35 @@ struct test_run {
     uint64_t cluster_id; /* of the scratch state */
     uint64_t member_id;
     bool is_known; /* the result identifies its archive */
-    bool is_fetching;
+    /* The archive that could not be read from the target, which has ended the test; or NULL. */
+    const struct sr_manifest *unread;
 };
 
 /* ---- The work directory ---- */
+
+static uint64_t streamed_bytes(const struct sr_plan *plan)
+{
+    uint64_t bytes = 0;
+    for (size_t i = 0; i < plan->step_count; i++) {
+        bytes += sr_stage_streams(plan->steps[i]) ? plan->steps[i]->body->size : 0;
+    }
+    return bytes;
+}
 
 static int check_space(struct test_run *test_run, struct sr_err *err)
 {
     const struct sr_restore_test_options *options = test_run->options;
     const struct sr_plan *plan = test_run->plan;
-    uint64_t needed_bytes = 0;
+    uint64_t archive_bytes = 0;
     uint64_t free_bytes = 0;
-    SR_TRY(sr_fetch_space(&test_run->fetch, plan->steps, plan->step_count, &needed_bytes,
+    SR_TRY(sr_fetch_space(&test_run->fetch, plan->steps, plan->step_count, &archive_bytes,
                           &free_bytes, err));
-    /* The state replaces the archives as they are read, so only the larger of the two counts. That
-     * can be the archives, if they have versions that the node has since compacted. */
-    uint64_t larger = needed_bytes > options->state_bytes ? needed_bytes : options->state_bytes;
-    needed_bytes = options->state_bytes > 0 ? sr_copy_bytes(larger) : SPACE_FACTOR * needed_bytes;
+    /* The state replaces the files as they are read, so only the larger of the two counts. That can
+     * be the files, if they have versions that the node has since compacted. */
+    uint64_t file_bytes = archive_bytes - streamed_bytes(plan);
+    uint64_t larger = file_bytes > options->state_bytes ? file_bytes : options->state_bytes;
+    uint64_t needed_bytes =
+        options->state_bytes > 0 ? sr_copy_bytes(larger) : SPACE_FACTOR * archive_bytes;
     needed_bytes += options->disk_reserve_bytes;
     if (free_bytes < needed_bytes) {
         return sr_err_set(err, SR_NO_SPACE,
@@ -256,7 +270,12 @@ static int fetch_archives(struct test_run *test_run, struct sr_err *err)
     /* The full backup comes last. It can take hours, in which the cluster deletes the incremental
      * backups that it has consolidated. */
     for (size_t i = test_run->plan->step_count; i-- > 0;) {
-        SR_TRY(sr_fetch_archive(&test_run->fetch, test_run->plan->steps[i], err));
+        const struct sr_manifest *step = test_run->plan->steps[i];
+        int status = sr_stage_streams(step) ? SR_OK : sr_fetch_archive(&test_run->fetch, step, err);
+        if (status != SR_OK) {
+            test_run->unread = step;
+            return status;
+        }
     }
     return SR_OK;
 }
@@ -286,11 +305,17 @@ static int stage(struct test_run *test_run, struct sr_stage_result *ret, struct 
                               .disk_reserve_bytes = options->disk_reserve_bytes},
                    .configuration = sr_bytes_of("restore-test")}, /* no node ever starts with it */
         .consumes_archives = true,
+        .consolidated = &test_run->consolidated,
         .stopping = options->stop,
         .progress = on_stage,
         .arg = test_run,
     };
-    return sr_stage_run(&stage, ret, err);
+    int status = sr_stage_run(&stage, ret, err);
+    sr_archive_stream_close(&test_run->consolidated);
+    if (test_run->consolidated.err.status != SR_OK) {
+        test_run->unread = test_run->consolidated.manifest;
+    }
+    return status;
 }
 
 static int restore(struct test_run *test_run, struct sr_err *err)
@@ -323,12 +348,20 @@ static bool is_backup_fault(const struct test_run *test_run, int status, struct 
     /* During a download, SR_REJECTED and SR_FORMAT come from the target. The probe below would miss
      * that if the target has recovered since. */
     bool is_fault = status == SR_CORRUPT || status == SR_NOT_FOUND ||
-                    (!test_run->is_fetching && (status == SR_REJECTED || status == SR_FORMAT));
+                    (test_run->unread == NULL && (status == SR_REJECTED || status == SR_FORMAT));
     /* The cluster's own secret must decrypt its backups; an operator may just have passed the wrong
      * recovery key. */
     is_fault = is_fault || (status == SR_KEY && test_run->options->keys.secret != NULL);
     /* A result must name its backup, and a canceled test shows nothing about it. */
     if (!is_fault || !test_run->is_known || is_stopped(test_run)) {
+        return false;
+    }
+    /* A test can take so long that its backups expire. If someone else has deleted them, the plan
+     * of the next test finds the gap. */
+    if (status == SR_NOT_FOUND && test_run->unread != NULL &&
+        sr_archive_was_pruned(test_run->options->target, test_run->unread)) {
+        (void)sr_err_set(err, SR_AGAIN, "%s was deleted during the test",
+                         test_run->unread->body->object);
         return false;
     }
     /* A target that is missing or denies access gives the same statuses, so probe it. The subject
@@ -364,7 +397,7 @@ static int finish_test(struct test_run *test_run, int status, struct sr_err *err
 {
     struct sr_restore_test_result *result = test_run->result;
     if (status != SR_OK && !is_backup_fault(test_run, status, err)) {
-        /* is_backup_fault may have replaced the error by that of its probe. */
+        /* is_backup_fault may have replaced the error by its cause. */
         return err->status == SR_OK ? status : err->status;
     }
     result->body.success = status == SR_OK;
@@ -372,7 +405,7 @@ static int finish_test(struct test_run *test_run, int status, struct sr_err *err
         set_reason(result, err->text);
     }
     uint64_t now_ms = sr_clock_wall_ms();
-    result->body.bytes = test_run->fetch.fetched_bytes;
+    result->body.bytes = test_run->fetch.fetched_bytes + test_run->consolidated.fetched_bytes;
     /* The clock may have moved backward, and a result that finishes before it starts is rejected as
      * malformed. */
     result->body.finished_ms = now_ms > result->body.started_ms ? now_ms : result->body.started_ms;
@@ -383,9 +416,7 @@ static int run_test(struct test_run *test_run, struct sr_err *err)
 {
     SR_TRY(make_workdir(test_run, err));
     SR_TRY(make_plan(test_run, err));
-    test_run->is_fetching = true;
     SR_TRY(fetch_archives(test_run, err));
-    test_run->is_fetching = false;
     return restore(test_run, err);
 }
 
@@ -400,6 +431,8 @@ int sr_restore_test(const struct sr_restore_test_options *options,
                                        .stopping = options->stop,
                                        .progress = on_fetch,
                                        .arg = &test_run};
+    test_run.consolidated =
+        (struct sr_archive_stream){.target = options->target, .stopping = options->stop};
     start_test(&test_run);
     int status = finish_test(&test_run, run_test(&test_run, err), err);
     sr_plan_free(test_run.plan);

@@ -33,7 +33,7 @@ struct staging {
     struct sr_archive_keyring keyring; /* of the current archive */
     struct sr_archive_keys keys;
     size_t number; /* of the step */
-    int fd;        /* of its archive */
+    int fd;        /* of its archive; -1: that is streamed */
     uint64_t bytes;
     uint64_t freed_bytes;        /* at the start of that archive */
     struct sr_archive_info info; /* of the last archive that was read; it matches its manifest */
@@ -52,30 +52,39 @@ static void free_consumed(struct staging *staging)
     }
 }
 
-/* Supplies the archive reader with bytes. It is called throughout a long archive, so it is also
- * where a cancellation is noticed. The thread that reads ahead may call it. */
-static int get(void *arg, void *data, size_t size, size_t *ret_size, struct sr_err *err)
+static int read_file(struct staging *staging, void *data, size_t size, size_t *ret_size,
+                     struct sr_err *err)
 {
-    struct staging *staging = arg;
-    const struct sr_stage *stage = staging->stage;
     ssize_t got = 0;
-    if (stage->stopping != NULL && atomic_load(stage->stopping)) {
-        return sr_err_set(err, SR_CLOSED, "canceled");
-    }
     do {
         got = read(staging->fd, data, size);
     } while (got < 0 && errno == EINTR);
     if (got < 0) {
         return sr_err_errno(err, SR_IO, errno, "read the archive");
     }
-    staging->bytes += (uint64_t)got;
-    if (stage->consumes_archives) {
+    *ret_size = (size_t)got;
+    return SR_OK;
+}
+
+/* Supplies the archive reader with bytes. It is called throughout a long archive, so it is also
+ * where a cancellation is noticed. The thread that reads ahead may call it. */
+static int get(void *arg, void *data, size_t size, size_t *ret_size, struct sr_err *err)
+{
+    struct staging *staging = arg;
+    const struct sr_stage *stage = staging->stage;
+    bool is_file = staging->fd >= 0;
+    if (stage->stopping != NULL && atomic_load(stage->stopping)) {
+        return sr_err_set(err, SR_CLOSED, "canceled");
+    }
+    SR_TRY(is_file ? read_file(staging, data, size, ret_size, err)
+                   : sr_archive_stream_get(stage->consolidated, data, size, ret_size, err));
+    staging->bytes += *ret_size;
+    if (is_file && stage->consumes_archives) {
         free_consumed(staging);
     }
     if (stage->progress != NULL) {
         stage->progress(stage->arg, staging->number, staging->bytes);
     }
-    *ret_size = (size_t)got;
     return SR_OK;
 }
 
@@ -117,14 +126,10 @@ static struct sr_archive_keyring keyring_for(const struct sr_stage *stage,
     return keyring;
 }
 
-static int put_step(struct staging *staging, struct sr_err *err)
+static int put_file(struct staging *staging, const struct sr_manifest *manifest, struct sr_err *err)
 {
-    const struct sr_manifest *manifest = staging->stage->plan->steps[staging->number];
     char path[PATH_MAX];
     SR_TRY(sr_fetch_path(staging->stage->fetch, manifest, path, err));
-    staging->keyring = keyring_for(staging->stage, manifest);
-    staging->keys = sr_archive_keys_of(&staging->keyring);
-    staging->bytes = 0;
     staging->freed_bytes = 0;
     bool consumes = staging->stage->consumes_archives;
     /* A download creates a regular file, so a symbolic link under its name is not the archive. */
@@ -135,8 +140,31 @@ static int put_step(struct staging *staging, struct sr_err *err)
     (void)posix_fadvise(staging->fd, 0, 0, POSIX_FADV_SEQUENTIAL);
     int status = put_archive(staging, manifest, err);
     close(staging->fd);
+    staging->fd = -1;
     SR_TRY_PREFIX(status, err, "%s", manifest->body->object);
     return consumes ? sr_tree_remove_slowly(path, staging->stage->stopping, err) : SR_OK;
+}
+
+/* Incremental backups are not streamed, because the cluster deletes them within hours, once it has
+ * consolidated them. The full backup needs no stream, because the state takes its place. */
+bool sr_stage_streams(const struct sr_manifest *manifest)
+{
+    return manifest->body->kind == SR_ARCHIVE_CONSOLIDATED;
+}
+
+static int put_step(struct staging *staging, struct sr_err *err)
+{
+    const struct sr_stage *stage = staging->stage;
+    const struct sr_manifest *manifest = stage->plan->steps[staging->number];
+    staging->keyring = keyring_for(stage, manifest);
+    staging->keys = sr_archive_keys_of(&staging->keyring);
+    staging->bytes = 0;
+    if (stage->consolidated == NULL || !sr_stage_streams(manifest)) {
+        return put_file(staging, manifest, err);
+    }
+    sr_archive_stream_begin(stage->consolidated, manifest);
+    SR_TRY_PREFIX(put_archive(staging, manifest, err), err, "%s", manifest->body->object);
+    return SR_OK;
 }
 
 /* ---- Verifying the result ---- */

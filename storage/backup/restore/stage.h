@@ -19,6 +19,7 @@
 #include <stdint.h>
 
 #include "base/err.h"
+#include "storage/backup/restore/archive_stream.h"
 #include "storage/backup/restore/fetch.h"
 #include "storage/backup/restore/later_audit.h"
 #include "storage/backup/restore/plan.h"
@@ -47,6 +48,10 @@ struct sr_stage {
     /* Frees the disk space of each archive as it is read, so that the state can take its place.
      * Another attempt must then download the archives again. */
     bool consumes_archives;
+    /* Reads the consolidated backups, which then need not be downloaded first. They overlap each
+     * other and the full backup, so together they can be much larger than the state. NULL: they
+     * were downloaded like the other archives. */
+    struct sr_archive_stream *consolidated;
     const atomic_bool *stopping; /* NULL: never */
     /* Called periodically: @bytes of step @number (from 0) are staged. Optional. A second thread
      * reads ahead in the archive, and may call it, but never two at once. */
@@ -76,14 +81,18 @@ struct sr_stage_result {
     struct sr_err later_audit_loss;
 };
 
-/* Runs the restore. Every archive of the plan must have been downloaded with sr_fetch_archive, and
- * the directory staged.writer.dir must be empty. After an error, the caller must delete that
- * directory, because content is stored before it can be compared with its manifest. SR_KEY: the
- * keys do not decrypt an archive. SR_REJECTED: an archive is swapped, or does not follow the
- * previous one. SR_CORRUPT: an archive, or the restored state, does not match the manifests, or the
- * subject keys are corrupt or do not decrypt all records. SR_NOT_FOUND: those keys are missing.
- * SR_FORMAT: this build cannot read an archive. SR_LIMIT: the merged users or indexes exceed their
- * limit. SR_NO_SPACE, SR_IO, SR_CLOSED, or an error of the target that has those keys. */
+/* Whether a restore with sr_stage.consolidated reads the archive of @manifest from that stream. */
+bool sr_stage_streams(const struct sr_manifest *manifest);
+
+/* Runs the restore. Every archive of the plan must have been downloaded with sr_fetch_archive,
+ * except for those that are streamed, and the directory staged.writer.dir must be empty. After
+ * an error, the caller must delete that directory, because content is stored before it can be
+ * compared with its manifest. SR_KEY: the keys do not decrypt an archive. SR_REJECTED: an archive
+ * is swapped, or does not follow the previous one. SR_CORRUPT: an archive, or the restored state,
+ * does not match the manifests, or the subject keys are corrupt or do not decrypt all records.
+ * SR_NOT_FOUND: those keys are missing. SR_FORMAT: this build cannot read an archive. SR_LIMIT: the
+ * merged users or indexes exceed their limit. SR_NO_SPACE, SR_IO, SR_CLOSED, or an error of the
+ * target that has those keys, or one of sr_archive_stream_get. */
 int sr_stage_run(struct sr_stage *stage, struct sr_stage_result *ret, struct sr_err *err);
 
 #endif

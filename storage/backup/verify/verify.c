@@ -24,6 +24,7 @@
 #include "base/check.h"
 #include "storage/backup/audit_segment.h"
 #include "storage/backup/manifest.h"
+#include "storage/backup/restore/archive_stream.h"
 #include "storage/backup/restore/plan_internal.h"
 #include "storage/backup/restore/subject_keys_fetch.h"
 #include "storage/encryption/curves.h"
@@ -32,146 +33,14 @@
 
 #define BATCH_SIZE ((size_t)4096)
 
-struct stream {
-    struct sr_target *target;
-    const struct sr_manifest *manifest;
-    const atomic_bool *stopping;
-    uint8_t *group;
-    size_t group_size; /* size of the current group */
-    size_t filled;     /* bytes of it that were read */
-    size_t at;         /* bytes of it that were passed on */
-    uint64_t offset;   /* where it starts */
-    size_t number;     /* of the next one */
-    struct sr_err err; /* why a group could not be read */
-};
+/* ---- One archive ---- */
 
-/* ---- Groups ---- */
-
-static int on_data(void *arg, const void *data, size_t size, struct sr_err *err)
-{
-    struct stream *stream = arg;
-    if (size > stream->group_size - stream->filled) {
-        return sr_manifest_check_size(stream->manifest, stream->manifest->body->size + 1, err);
-    }
-    memcpy(stream->group + stream->filled, data, size);
-    stream->filled += size;
-    return stream->stopping != NULL && atomic_load(stream->stopping)
-               ? sr_err_set(err, SR_CLOSED, "canceled")
-               : SR_OK;
-}
-
-/* The object ends before the group does. Find out how long it is. */
-static int diagnose_short_object(const struct stream *stream, struct sr_err *err)
-{
-    const Strongroom__Manifest *body = stream->manifest->body;
-    struct sr_target_object object;
-    SR_TRY(sr_target_head(stream->target, body->object, &object, err));
-    return object.size < body->size
-               ? sr_manifest_check_size(stream->manifest, object.size, err)
-               : sr_err_set(err, SR_AGAIN, "%s: it changed while it was read", body->object);
-}
-
-/* Read one group. The last one is read up to the end of the object, to see whether anything follows
- * it. */
-static int get_group(struct stream *stream, struct sr_err *err)
-{
-    const Strongroom__Manifest *body = stream->manifest->body;
-    bool last = stream->offset + stream->group_size == body->size;
-    struct sr_err local = {0};
-    stream->filled = 0;
-    int status = sr_target_get(stream->target, body->object, stream->offset,
-                               last ? 0 : stream->group_size, on_data, stream, &local);
-    if (status == SR_INVALID) {
-        status = diagnose_short_object(stream, &local);
-    }
-    if (status == SR_NOT_FOUND) {
-        return sr_err_set(err, status, "truncated: it is missing, although its manifest exists");
-    }
-    if (status != SR_OK) {
-        return sr_err_set(err, status, "%s", local.text);
-    }
-    return stream->filled == stream->group_size
-               ? SR_OK
-               : sr_manifest_check_size(stream->manifest, stream->offset + stream->filled, err);
-}
-
-static int check_group(const struct stream *stream, struct sr_err *err)
-{
-    uint8_t sum[SR_SHA256_BYTES];
-    SR_TRY(sr_sha256((struct sr_bytes){stream->group, stream->filled}, sum, err));
-    if (memcmp(sum, stream->manifest->body->groups[stream->number].data, SR_ARCHIVE_DIGEST_BYTES) !=
-        0) {
-        return sr_err_set(err, SR_CORRUPT,
-                          "edited: it does not match its manifest between bytes %" PRIu64
-                          " and %" PRIu64 ", even after downloading them again",
-                          stream->offset, stream->offset + stream->filled);
-    }
-    return SR_OK;
-}
-
-/* On a mismatch, the group is read once more, because it may have been corrupted in transit. */
-static int get_intact_group(void *arg, struct sr_err *err)
-{
-    int status = SR_CORRUPT;
-    for (int i = 0; i < 2 && status == SR_CORRUPT; i++) {
-        SR_TRY(get_group(arg, err));
-        status = check_group(arg, err);
-    }
-    return status;
-}
-
-/* Reads and checks the next group, from the version that a restore would use. */
-static int next_group(struct stream *stream, struct sr_err *err)
-{
-    uint64_t left = stream->manifest->body->size - stream->offset;
-    stream->group_size = left < SR_ARCHIVE_GROUP_BYTES ? (size_t)left : SR_ARCHIVE_GROUP_BYTES;
-    int status = sr_target_try_versions(stream->target, stream->manifest->body->object,
-                                        SR_CURRENT_FIRST, get_intact_group, stream, err);
-    stream->number++;
-    stream->at = 0;
-    return status;
-}
-
-/* ---- The archive ---- */
-
-static int get(void *arg, void *data, size_t size, size_t *ret_size, struct sr_err *err)
-{
-    struct stream *stream = arg;
-    int status = SR_OK;
-    if (stream->at == stream->filled) {
-        stream->offset += stream->filled;
-        stream->filled = 0;
-        stream->at = 0;
-        if (stream->offset < stream->manifest->body->size) {
-            status = next_group(stream, &stream->err);
-        }
-    }
-    size_t left = stream->filled - stream->at;
-    size = size < left ? size : left;
-    if (status == SR_OK && size > 0) {
-        memcpy(data, stream->group + stream->at, size);
-        stream->at += size;
-    }
-    *ret_size = size;
-    return status == SR_OK ? SR_OK : sr_err_set(err, status, "%s", stream->err.text);
-}
-
-static int compare_bytes(struct stream *stream, struct sr_err *err)
-{
-    const struct sr_manifest *manifest = stream->manifest;
-    while (stream->offset < manifest->body->size) {
-        SR_TRY(next_group(stream, err));
-        stream->offset += stream->filled;
-    }
-    return SR_OK;
-}
-
-static int read_records(struct stream *stream, const struct sr_recovery_private *key,
+static int read_records(struct sr_archive_stream *stream, const struct sr_recovery_private *key,
                         struct sr_err *err)
 {
     const struct sr_archive_keyring keyring = {.recovery_private = key};
     const struct sr_archive_keys keys = sr_archive_keys_of(&keyring);
-    const struct sr_archive_source source = {.get = get, .arg = stream};
+    const struct sr_archive_source source = {.get = sr_archive_stream_get, .arg = stream};
     struct sr_archive_info info;
     int status = sr_archive_verify(&source, &keys, &info, err);
     if (stream->err.status != SR_OK) { /* the same message with or without a key */
@@ -189,11 +58,11 @@ static int verify_archive(struct sr_target *target, const struct sr_manifest *ma
                           const struct sr_recovery_private *key, const atomic_bool *stopping,
                           struct sr_err *err)
 {
-    uint64_t size = manifest->body->size;
-    struct stream stream = {.target = target, .manifest = manifest, .stopping = stopping};
-    stream.group = sr_alloc(size < SR_ARCHIVE_GROUP_BYTES ? (size_t)size : SR_ARCHIVE_GROUP_BYTES);
-    int status = key != NULL ? read_records(&stream, key, err) : compare_bytes(&stream, err);
-    sr_free(stream.group);
+    struct sr_archive_stream stream = {.target = target, .stopping = stopping};
+    sr_archive_stream_begin(&stream, manifest);
+    int status =
+        key != NULL ? read_records(&stream, key, err) : sr_archive_stream_drain(&stream, err);
+    sr_archive_stream_close(&stream);
     return status;
 }
 
@@ -232,18 +101,6 @@ static bool is_fault(int status)
            status == SR_FORMAT || status == SR_KEY; /* it lacks the keys that its manifest lists */
 }
 
-/* Whether it was pruned since its manifest was read. */
-static bool was_pruned(struct sr_target *target, const struct sr_manifest *manifest)
-{
-    const Strongroom__Manifest *body = manifest->body;
-    struct sr_target_object object;
-    struct sr_err ignored = {0};
-    char name[SR_OBJECT_NAME_BYTES_MAX];
-    sr_object_name(body->cluster_id, (enum sr_archive_kind)body->kind, body->sequence,
-                   body->until_revision, SR_OBJECT_MANIFEST, name);
-    return sr_target_head(target, name, &object, &ignored) == SR_NOT_FOUND;
-}
-
 static void count(struct verifier *verifier, const struct sr_manifest *manifest, bool decrypted,
                   const char *fault)
 {
@@ -277,7 +134,7 @@ static int check_archive(void *arg, struct sr_target *target, size_t index, stru
         key = NULL;
     }
     int status = verify_archive(target, manifest, key, verify->stopping, &local);
-    if (status == SR_NOT_FOUND && was_pruned(target, manifest)) {
+    if (status == SR_NOT_FOUND && sr_archive_was_pruned(target, manifest)) {
         return SR_OK;
     }
     if (status != SR_OK && !is_fault(status)) {

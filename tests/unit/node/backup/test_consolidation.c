@@ -8,13 +8,16 @@
 #include <fcntl.h>
 #include <unistd.h>
 
+#include "base/tree.h"
 #include "node/backup/consolidation.h"
 #include "proto/command.h"
+#include "storage/backup/restore/fetch.h"
 #include "storage/backup/restore/restore_test.h"
 #include "storage/backup/takeover/control_fetch.h"
 #include "storage/backup/verify/verify.h"
 #include "storage/encryption/aead.h"
 #include "storage/mvcc/control/control_table.h"
+#include "storage/mvcc/usable_size.h"
 #include "storage/state/backup/series.h"
 
 #define FULL_INTERVAL (8 * HOUR)
@@ -30,6 +33,19 @@ unsigned __wrap_sr_store_feature_level(struct sr_store *store)
 {
     (void)store;
     return feature_level;
+}
+
+/* What a restore test sees as free disk space; 0: what the disk has. */
+static uint64_t free_bytes;
+
+__typeof__(sr_fetch_space) __real_sr_fetch_space, __wrap_sr_fetch_space;
+int __wrap_sr_fetch_space(const struct sr_fetch *fetch, const struct sr_manifest *const *manifests,
+                          size_t count, uint64_t *ret_needed, uint64_t *ret_free,
+                          struct sr_err *err)
+{
+    SR_TRY(__real_sr_fetch_space(fetch, manifests, count, ret_needed, ret_free, err));
+    *ret_free = free_bytes != 0 ? free_bytes : *ret_free;
+    return SR_OK;
 }
 
 static struct world *world;
@@ -154,6 +170,7 @@ static int open_large(void **state)
 {
     struct sr_err err = {0};
     (void)state;
+    free_bytes = 0;
     feature_level = SR_LEVEL_CONSOLIDATION;
     consolidation = (struct sr_config_consolidation){50000, FULL_INTERVAL};
     world = world_open(HOUR);
@@ -194,11 +211,27 @@ static int plan_to(int64_t revision)
     return status;
 }
 
-/* Restores the newest state, and compares it with the state hash. */
-static void assert_restores(void)
+/* The conditions of a restore test. */
+struct conditions {
+    uint64_t state_bytes;     /* as a node knows it; 0: unknown */
+    void (*while_full)(void); /* called once, while the full backup is restored; may be NULL */
+};
+
+static void on_progress(void *arg, const char *phase, uint64_t done, uint64_t size)
+{
+    struct conditions *conditions = arg;
+    (void)done;
+    (void)size;
+    if (conditions->while_full != NULL && strcmp(phase, "restoring the full backup") == 0) {
+        conditions->while_full();
+        conditions->while_full = NULL;
+    }
+}
+
+/* Returns the status of a restore test, and its result in @ret if that is SR_OK. */
+static int run_restore_test(struct conditions conditions, struct sr_restore_test_result **ret)
 {
     struct sr_err err = {0};
-    struct sr_restore_test_result *result = NULL;
     char work[128];
     (void)snprintf(work, sizeof(work), "%s/work", world->dir);
     SR_AUTO_PTR(sr_backup_secret_free) struct sr_backup_secret *secret = NULL;
@@ -206,9 +239,19 @@ static void assert_restores(void)
     struct sr_restore_test_options options = {.target = job.target,
                                               .keys = {.recovery_private = world->recovery},
                                               .work = work,
+                                              .state_bytes = conditions.state_bytes,
                                               .signing_seed = secret->signing_seed,
-                                              .tester = "test"};
-    fixture_ok(sr_restore_test(&options, &result, &err), &err);
+                                              .tester = "test",
+                                              .progress = on_progress,
+                                              .arg = &conditions};
+    return sr_restore_test(&options, ret, &err);
+}
+
+/* Restores the newest state, and compares it with the state hash. */
+static void assert_restores(void)
+{
+    struct sr_restore_test_result *result = NULL;
+    assert_int_equal(run_restore_test((struct conditions){0}, &result), SR_OK);
     assert_string_equal(result->reason, "");
     assert_int_equal(result->body.revision, sr_store_revision(world->fixture.store));
     sr_restore_test_result_close(result);
@@ -280,6 +323,91 @@ static void many_changes_or_a_failed_test_bring_the_full_backup_forward(void **s
     write_record("large", 80000);
     live(3);
     assert_int_equal(chain_of(SR_ARCHIVE_FULL).completed, full_backups + 2);
+}
+
+static uint64_t downloaded_bytes;
+
+static void measure_downloads(void)
+{
+    downloaded_bytes = sr_tree_bytes(path_of("work/fetched"));
+}
+
+/* A disk has space for one copy of the state, but each change is in two consolidated backups. */
+static void a_restore_test_needs_no_space_for_consolidated_backups(void **state)
+{
+    (void)state;
+    SR_AUTO_PTR(sr_plan_free) struct sr_plan *plan = NULL;
+    struct sr_restore_test_result *result = NULL;
+    struct sr_err err = {0};
+    write_record("added", 30000);
+    live(3);
+    fixture_ok(sr_plan_create(job.target, &(struct sr_restore_options){0}, &plan, &err), &err);
+    uint64_t state_bytes = sr_plan_base(plan)->body->size + 30000;
+    assert_true(plan->bytes > state_bytes + 20000);
+
+    struct conditions conditions = {state_bytes, measure_downloads};
+    free_bytes = sr_copy_bytes(state_bytes);
+    assert_int_equal(run_restore_test(conditions, &result), SR_OK);
+    assert_string_equal(result->reason, "");
+    assert_int_equal(result->body.revision, sr_store_revision(world->fixture.store));
+    assert_int_equal(result->body.bytes, plan->bytes);
+    assert_in_range(downloaded_bytes, 1, state_bytes);
+    sr_restore_test_result_close(result);
+
+    free_bytes--;
+    assert_int_equal(run_restore_test(conditions, &result), SR_NO_SPACE);
+}
+
+/* Calls @change with the path of each consolidated object whose name has @suffix. */
+static void change_consolidated(const char *suffix, int (*change)(const char *path))
+{
+    struct objects objects = world_objects(world, SR_ARCHIVE_CONSOLIDATED);
+    for (size_t i = 0; i < objects.count; i++) {
+        if (strstr(objects.names[i], suffix) != NULL) {
+            assert_int_equal(change(path_of(objects.names[i])), 0);
+        }
+    }
+    sr_free(objects.names);
+}
+
+static int shorten(const char *path)
+{
+    return truncate(path, 100);
+}
+
+static void assert_restore_test_fails(const char *reason)
+{
+    struct sr_restore_test_result *result = NULL;
+    assert_int_equal(run_restore_test((struct conditions){0}, &result), SR_OK);
+    assert_false(result->body.success);
+    assert_non_null(strstr(result->reason, "/consolidated/"));
+    assert_non_null(strstr(result->reason, reason));
+    sr_restore_test_result_close(result);
+}
+
+static void a_corrupt_or_missing_archive_fails_a_restore_test(void **state)
+{
+    (void)state;
+    live(3);
+    change_consolidated(".sra", shorten);
+    assert_restore_test_fails("truncated: ");
+    change_consolidated(".sra", unlink);
+    assert_restore_test_fails("is missing, although its manifest exists");
+}
+
+static void prune_consolidated(void)
+{
+    change_consolidated(".srm", unlink);
+    change_consolidated(".sra", unlink);
+}
+
+static void pruning_during_a_restore_test_gives_no_result(void **state)
+{
+    (void)state;
+    struct sr_restore_test_result *result = NULL;
+    live(3);
+    struct conditions conditions = {.while_full = prune_consolidated};
+    assert_int_equal(run_restore_test(conditions, &result), SR_AGAIN);
 }
 
 static void one_lost_backup_leaves_no_gap(void **state)
@@ -583,6 +711,9 @@ int main(void)
         TEST(a_large_store_makes_few_full_backups_and_keeps_few_incremental_ones),
         TEST(other_stores_make_only_full_backups),
         TEST(many_changes_or_a_failed_test_bring_the_full_backup_forward),
+        TEST(a_restore_test_needs_no_space_for_consolidated_backups),
+        TEST(a_corrupt_or_missing_archive_fails_a_restore_test),
+        TEST(pruning_during_a_restore_test_gives_no_result),
         TEST(one_lost_backup_leaves_no_gap),
         TEST(a_gap_without_revisions_fails_the_plan),
         TEST(a_loss_is_reported_and_repaired_by_a_full_backup),
