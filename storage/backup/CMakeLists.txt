@@ -8,7 +8,7 @@ strongroom_library(sr_archive
 strongroom_library(sr_restore
     SOURCES restore/fetch.c restore/fetch_all.c parallel.c restore/original.c restore/plan.c restore/plan_base.c restore/plan_check.c restore/plan_list.c
         restore/plan_consolidated.c restore/plan_continued.c restore/plan_manifests.c restore/restored_steps.c
-        restore/plan_names.c restore/plan_signer.c restore/archive_start.c restore/archive_stream.c
+        restore/plan_names.c restore/plan_signer.c restore/absence.c restore/archive_start.c restore/archive_stream.c
         restore/later_audit.c restore/restore_test.c restore/stage.c
         audit_segment.c segment_search.c segment_store.c key_page.c subject_keys.c restore/subject_keys_fetch.c verify/verify.c
         takeover/announcement.c takeover/control_fetch.c takeover/heartbeat.c takeover/takeover_key.c

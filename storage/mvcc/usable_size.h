@@ -7,7 +7,7 @@
  *   │ reserve │ Raft log │ database: the usable size │ one copy: 1.25 times as much │
  *                        └───────────────────────── capacity ───────────────────────┘
  *
- * 1. While the database is within its usable size, one copy fits.
+ * 1. While the database is within its usable size, one copy of it fits.
  * 2. Neither a copy nor the growth of the Raft log up to its retention changes the usable size.
  * 3. The usable size rejects no write. Only the hard limit does (space.c).
  *

@@ -162,14 +162,3 @@ void sr_archive_stream_close(struct sr_archive_stream *stream)
     sr_free(stream->group);
     stream->group = NULL;
 }
-
-bool sr_archive_was_pruned(struct sr_target *target, const struct sr_manifest *manifest)
-{
-    const Strongroom__Manifest *body = manifest->body;
-    struct sr_target_object object;
-    struct sr_err ignored = {0};
-    char name[SR_OBJECT_NAME_BYTES_MAX];
-    sr_object_name(body->cluster_id, (enum sr_archive_kind)body->kind, body->sequence,
-                   body->until_revision, SR_OBJECT_MANIFEST, name);
-    return sr_target_head(target, name, &object, &ignored) == SR_NOT_FOUND;
-}

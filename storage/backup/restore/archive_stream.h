@@ -53,9 +53,4 @@ int sr_archive_stream_drain(struct sr_archive_stream *stream, struct sr_err *err
 /* Frees the memory of @stream. The fields for the caller stay valid. */
 void sr_archive_stream_close(struct sr_archive_stream *stream);
 
-/* Whether the backup of @manifest was pruned since that was read, which explains a missing archive.
- * A cluster deletes the manifest first, so an archive that is missing beside its manifest is lost.
- * Makes one request, and returns false if that fails. */
-bool sr_archive_was_pruned(struct sr_target *target, const struct sr_manifest *manifest);
-
 #endif

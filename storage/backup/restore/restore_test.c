@@ -31,6 +31,7 @@
 #include "base/secret.h"
 #include "base/tree.h"
 #include "proto/file_names.h"
+#include "storage/backup/restore/absence.h"
 #include "storage/backup/restore/stage.h"
 #include "storage/encryption/aead.h"
 #include "storage/mvcc/usable_size.h"
@@ -56,6 +57,7 @@ struct test_run {
     uint64_t cluster_id; /* of the scratch state */
     uint64_t member_id;
     bool is_known; /* the result identifies its archive */
+    bool is_staging;
     /* The archive that could not be read from the target, which has ended the test; or NULL. */
     const struct sr_manifest *unread;
 };
@@ -341,6 +343,44 @@ static int restore(struct test_run *test_run, struct sr_err *err)
 
 /* ---- The result ---- */
 
+/* A test can take so long that its backups expire. If someone else has deleted them, the plan of
+ * the next test finds the gap. */
+static int check_not_pruned(const struct test_run *test_run, struct sr_err *err)
+{
+    enum sr_manifest_presence presence;
+    SR_TRY(sr_manifest_find(test_run->options->target, test_run->unread, &presence, err));
+    return presence == SR_MANIFEST_ABSENT
+               ? sr_err_set(err, SR_NOT_FOUND, "%s was deleted during the test",
+                            test_run->unread->body->object)
+               : SR_OK;
+}
+
+/* Fails if the state of the target can explain @status, which then shows nothing about the backup.
+ * A target that is missing, empty, or denies access gives the same statuses as a bad backup. The
+ * probes do not write, because a test needs only read access. */
+static int confirm_fault(const struct test_run *test_run, int status, struct sr_err *err)
+{
+    struct sr_target *target = test_run->options->target;
+    /* The subject keys, without which erasable records cannot be decrypted, may be at a second
+     * location. */
+    struct sr_target *key_target = test_run->options->subjects.target;
+    SR_TRY(sr_target_probe(target, false, err));
+    if (key_target != NULL) {
+        SR_TRY(sr_target_probe(key_target, false, err));
+    }
+    SR_TRY(sr_check_has_full_backups(target, test_run->result->body.cluster_id, err));
+    if (status != SR_NOT_FOUND) {
+        return SR_OK;
+    }
+    if (test_run->unread != NULL) {
+        return check_not_pruned(test_run, err);
+    }
+    /* Apart from an archive, only the keys can be missing during staging. A store without subjects
+     * has none, so an empty location explains no other failure. */
+    return test_run->is_staging && key_target != NULL ? sr_check_has_subject_keys(key_target, err)
+                                                      : SR_OK;
+}
+
 /* Whether @status is the fault of the backup. Otherwise @err has the cause. */
 static bool is_backup_fault(const struct test_run *test_run, int status, struct sr_err *err)
 {
@@ -356,20 +396,7 @@ static bool is_backup_fault(const struct test_run *test_run, int status, struct 
     if (!is_fault || !test_run->is_known || is_stopped(test_run)) {
         return false;
     }
-    /* A test can take so long that its backups expire. If someone else has deleted them, the plan
-     * of the next test finds the gap. */
-    if (status == SR_NOT_FOUND && test_run->unread != NULL &&
-        sr_archive_was_pruned(test_run->options->target, test_run->unread)) {
-        (void)sr_err_set(err, SR_AGAIN, "%s was deleted during the test",
-                         test_run->unread->body->object);
-        return false;
-    }
-    /* A target that is missing or denies access gives the same statuses, so probe it. The subject
-     * keys, without which erasable records cannot be decrypted, may be at a second location. The
-     * probes do not write, because a test needs only read access. */
-    struct sr_target *key_target = test_run->options->subjects.target;
-    if (sr_target_probe(test_run->options->target, false, &other) != SR_OK ||
-        (key_target != NULL && sr_target_probe(key_target, false, &other) != SR_OK)) {
+    if (confirm_fault(test_run, status, &other) != SR_OK) {
         *err = other;
         return false;
     }
@@ -417,6 +444,7 @@ static int run_test(struct test_run *test_run, struct sr_err *err)
     SR_TRY(make_workdir(test_run, err));
     SR_TRY(make_plan(test_run, err));
     SR_TRY(fetch_archives(test_run, err));
+    test_run->is_staging = true;
     return restore(test_run, err);
 }
 

@@ -92,8 +92,8 @@ struct sr_restore_test_result {
 
 /* Runs the test. SR_OK: there is a result, passed or failed; release it with
  * sr_restore_test_result_close. Any other status means that the backup could not be tested.
- * SR_NETWORK, SR_TIMEOUT, SR_AGAIN, SR_REJECTED, SR_NOT_FOUND: the target itself failed, or, with
- * SR_AGAIN, a backup was pruned during the test.
+ * SR_NETWORK, SR_TIMEOUT, SR_AGAIN, SR_REJECTED, SR_NOT_FOUND: the target itself failed.
+ * SR_NOT_FOUND also means that it is empty, or that a backup was pruned during the test.
  * SR_NO_SPACE, SR_IO: the local disk, or a target that is a directory. SR_KEY: the recovery key
  * does not decrypt the backup, and may be the wrong one. The cluster's secret must decrypt it, so
  * with that, this is a failed result. SR_CLOSED: options->stop was set. Without options->sequence,

@@ -24,6 +24,7 @@
 #include "base/check.h"
 #include "storage/backup/audit_segment.h"
 #include "storage/backup/manifest.h"
+#include "storage/backup/restore/absence.h"
 #include "storage/backup/restore/archive_stream.h"
 #include "storage/backup/restore/plan_internal.h"
 #include "storage/backup/restore/subject_keys_fetch.h"
@@ -101,6 +102,23 @@ static bool is_fault(int status)
            status == SR_FORMAT || status == SR_KEY; /* it lacks the keys that its manifest lists */
 }
 
+/* Whether a cluster can have pruned the backup of @manifest. It keeps its newest full backup, and
+ * the later ones, unless consolidated backups replace those. */
+static bool may_be_pruned(const struct sr_planner *planner, const struct sr_manifest *manifest)
+{
+    const Strongroom__Manifest *body = manifest->body;
+    if (planner->full_count == 0) {
+        return false;
+    }
+    const struct sr_object_parts *newest = &planner->full[planner->full_count - 1];
+    if (body->kind == SR_ARCHIVE_FULL) {
+        return body->sequence != newest->sequence;
+    }
+    return body->until_revision <= newest->revision ||
+           (body->kind == SR_ARCHIVE_INCREMENTAL &&
+            sr_plan_is_replaced(planner, body->sequence, body->until_revision));
+}
+
 static void count(struct verifier *verifier, const struct sr_manifest *manifest, bool decrypted,
                   const char *fault)
 {
@@ -134,8 +152,14 @@ static int check_archive(void *arg, struct sr_target *target, size_t index, stru
         key = NULL;
     }
     int status = verify_archive(target, manifest, key, verify->stopping, &local);
-    if (status == SR_NOT_FOUND && sr_archive_was_pruned(target, manifest)) {
-        return SR_OK;
+    if (status == SR_NOT_FOUND) {
+        enum sr_manifest_presence presence;
+        SR_TRY(sr_manifest_find(target, manifest, &presence, err));
+        /* A lifecycle rule expires the hidden objects of a pruned backup in any order. */
+        if (presence == SR_MANIFEST_ABSENT ||
+            (presence == SR_MANIFEST_HIDDEN && may_be_pruned(&verifier->planner, manifest))) {
+            return SR_OK;
+        }
     }
     if (status != SR_OK && !is_fault(status)) {
         return sr_err_set(err, status, "%s: %s", manifest->body->object, local.text);
@@ -390,27 +414,6 @@ static int verify_segments(struct verifier *verifier, struct sr_err *err)
     return status;
 }
 
-static int stop_listing(void *arg, const struct sr_target_object *object, struct sr_err *err)
-{
-    (void)arg, (void)object;
-    return sr_err_set(err, SR_EXISTS, "the listing is not empty");
-}
-
-/* Backups that vanished were skipped as pruned. But pruning leaves a full backup, unlike unmounting
- * a disk whose mount point is the target. */
-static int check_not_emptied(const struct sr_planner *planner, struct sr_err *err)
-{
-    char prefix[SR_OBJECT_NAME_BYTES_MAX];
-    struct sr_err cause = {0};
-    sr_object_prefix(planner->full[0].cluster_id, SR_ARCHIVE_FULL, prefix);
-    int status = sr_target_list(planner->target, prefix, stop_listing, NULL, &cause);
-    if (status == SR_OK) {
-        return sr_err_set(err, SR_NOT_FOUND, "%s: the backups disappeared during the verification",
-                          sr_target_title(planner->target));
-    }
-    return status == SR_EXISTS ? SR_OK : sr_err_set(err, status, "%s", cause.text);
-}
-
 /* Intact incremental backups are of no use without a full one, which may be the predecessor's. */
 static int verify_predecessor(struct verifier *verifier, struct sr_err *err)
 {
@@ -440,7 +443,8 @@ static int verify_objects(struct verifier *verifier, struct sr_err *err)
     SR_TRY(verify_incrementals(verifier, planner->consolidated, planner->consolidated_count, err));
     SR_TRY(verify_incrementals(verifier, planner->incrementals, planner->incremental_count, err));
     if (verifier->planner.full_count > 0) {
-        SR_TRY(check_not_emptied(&verifier->planner, err));
+        /* Backups that vanished were skipped as pruned, but the disk may have been unmounted. */
+        SR_TRY(sr_check_has_full_backups(planner->target, planner->full[0].cluster_id, err));
     } else {
         SR_TRY(verify_predecessor(verifier, err));
     }

@@ -26,4 +26,5 @@ strongroom_test(backup_chain_check test_chain_check.c sr_backup_jobs)
 target_link_options(test_backup_chain_check PRIVATE LINKER:--wrap=sr_prefix_read_manifest)
 strongroom_test(backup_consolidation test_consolidation.c sr_backup_jobs LABELS bulky)
 target_link_options(test_backup_consolidation PRIVATE
-    LINKER:--wrap=sr_store_feature_level,--wrap=sr_fetch_space)
+    LINKER:--wrap=sr_store_feature_level,--wrap=sr_fetch_space
+    LINKER:--wrap=sr_target_head,--wrap=sr_target_try_versions)

@@ -19,6 +19,7 @@
 #include "storage/mvcc/control/control_table.h"
 #include "storage/mvcc/usable_size.h"
 #include "storage/state/backup/series.h"
+#include "storage/target/versions.h"
 
 #define FULL_INTERVAL (8 * HOUR)
 /* Incremental backups in each hour. */
@@ -46,6 +47,35 @@ int __wrap_sr_fetch_space(const struct sr_fetch *fetch, const struct sr_manifest
     SR_TRY(__real_sr_fetch_space(fetch, manifests, count, ret_needed, ret_free, err));
     *ret_free = free_bytes != 0 ? free_bytes : *ret_free;
     return SR_OK;
+}
+
+/* What a request for a manifest's attributes gives, unless it searches the versions. SR_NOT_FOUND
+ * simulates a delete marker. */
+static int manifest_head_status;
+static bool searches_versions;
+
+__typeof__(sr_target_head) __real_sr_target_head, __wrap_sr_target_head;
+int __wrap_sr_target_head(struct sr_target *target, const char *name, struct sr_target_object *ret,
+                          struct sr_err *err)
+{
+    if (manifest_head_status != SR_OK && !searches_versions && strstr(name, ".srm") != NULL) {
+        return sr_err_set(err, manifest_head_status, "simulated");
+    }
+    return __real_sr_target_head(target, name, ret, err);
+}
+
+__typeof__(sr_target_try_versions) __real_sr_target_try_versions, __wrap_sr_target_try_versions;
+int __wrap_sr_target_try_versions(struct sr_target *target, const char *name,
+                                  enum sr_version_order order, sr_target_attempt_cb attempt,
+                                  void *arg, struct sr_err *err)
+{
+    if (manifest_head_status == SR_OK) { /* other tests call this on several threads */
+        return __real_sr_target_try_versions(target, name, order, attempt, arg, err);
+    }
+    searches_versions = true;
+    int status = __real_sr_target_try_versions(target, name, order, attempt, arg, err);
+    searches_versions = false;
+    return status;
 }
 
 static struct world *world;
@@ -171,6 +201,7 @@ static int open_large(void **state)
     struct sr_err err = {0};
     (void)state;
     free_bytes = 0;
+    manifest_head_status = SR_OK;
     feature_level = SR_LEVEL_CONSOLIDATION;
     consolidation = (struct sr_config_consolidation){50000, FULL_INTERVAL};
     world = world_open(HOUR);
@@ -407,7 +438,28 @@ static void pruning_during_a_restore_test_gives_no_result(void **state)
     struct sr_restore_test_result *result = NULL;
     live(3);
     struct conditions conditions = {.while_full = prune_consolidated};
+    assert_int_equal(run_restore_test(conditions, &result), SR_NOT_FOUND);
+}
+
+/* Only the manifest shows whether a missing archive was pruned or lost. */
+static void an_outage_does_not_make_a_pruned_archive_a_lost_one(void **state)
+{
+    (void)state;
+    struct sr_restore_test_result *result = NULL;
+    live(3);
+    manifest_head_status = SR_AGAIN;
+    struct conditions conditions = {.while_full = prune_consolidated};
     assert_int_equal(run_restore_test(conditions, &result), SR_AGAIN);
+}
+
+static void a_delete_marker_does_not_make_a_lost_archive_a_pruned_one(void **state)
+{
+    (void)state;
+    live(3);
+    change_consolidated(".sra", unlink);
+    manifest_head_status = SR_NOT_FOUND;
+    assert_restore_test_fails("is missing, although its manifest exists");
+    assert_int_not_equal(count_faults(), 0);
 }
 
 static void one_lost_backup_leaves_no_gap(void **state)
@@ -714,6 +766,8 @@ int main(void)
         TEST(a_restore_test_needs_no_space_for_consolidated_backups),
         TEST(a_corrupt_or_missing_archive_fails_a_restore_test),
         TEST(pruning_during_a_restore_test_gives_no_result),
+        TEST(an_outage_does_not_make_a_pruned_archive_a_lost_one),
+        TEST(a_delete_marker_does_not_make_a_lost_archive_a_pruned_one),
         TEST(one_lost_backup_leaves_no_gap),
         TEST(a_gap_without_revisions_fails_the_plan),
         TEST(a_loss_is_reported_and_repaired_by_a_full_backup),

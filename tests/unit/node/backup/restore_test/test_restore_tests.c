@@ -457,6 +457,25 @@ static void test_an_unreachable_target_gives_no_result(void **state)
     end(tester);
 }
 
+/* Unlike a missing directory, a mount point without its disk answers every request. */
+static void test_an_empty_mount_point_gives_no_result(void **state)
+{
+    struct tester *tester = begin(2);
+    (void)state;
+    step(tester);
+    back_up_again(tester);
+    assert_int_equal(rename(tester->world->dir, tester->away), 0);
+    assert_int_equal(mkdir(tester->world->dir, 0700), 0);
+    step(tester);
+    assert_int_equal(rename(tester->away, tester->world->dir), 0);
+    assert_int_equal(result_of(tester, ""), NOT_TESTED);
+    assert_int_equal(failed(tester, SR_RESTORE_TEST_NOT_FOUND), 1);
+    test_clock_advance(MINUTE);
+    step(tester);
+    assert_int_equal(result_of(tester, ""), GOOD);
+    end(tester);
+}
+
 static void test_a_full_disk(void **state)
 {
     struct tester *tester = begin(2);
@@ -657,6 +676,7 @@ int main(void)
         cmocka_unit_test(test_a_substituted_manifest_is_found),
         cmocka_unit_test(test_an_unreachable_target_gives_no_result),
         cmocka_unit_test(test_a_rejected_download_gives_no_result),
+        cmocka_unit_test(test_an_empty_mount_point_gives_no_result),
         cmocka_unit_test(test_a_full_disk),
         cmocka_unit_test(test_stopped_in_the_middle),
         cmocka_unit_test(test_files_left_by_a_crash_are_removed),
