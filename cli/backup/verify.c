@@ -82,6 +82,12 @@ static void print_result(const struct arguments *arguments, const struct sr_veri
                       " of them by checksum only: this key does not decrypt them\n",
                       verified->undecryptable);
     }
+    if (verified->deleted > 0) {
+        output_result(
+            json_pack("{ss sI}", "type", "deleted", "backups", (json_int_t)verified->deleted),
+            "skipped      %" PRIu64 " pruned or deleted; these backups cannot be restored\n",
+            verified->deleted);
+    }
     if (verified->segments + verified->audit_missing > 0) {
         output_result(json_pack("{ss sI sI}", "type", "audit", "segments",
                                 (json_int_t)verified->segments, "missing_entries",

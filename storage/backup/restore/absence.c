@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Asks a target again for what should accompany an absent object: the manifest of an archive, or
+ * Queries a target again for what should accompany an absent object: the manifest of an archive, or
  * any other object of its kind.
  */
 #include "storage/backup/restore/absence.h"
@@ -48,15 +48,15 @@ static int stop_listing(void *arg, const struct sr_target_object *object, struct
     return sr_err_set(err, SR_EXISTS, "the listing is not empty");
 }
 
-static int check_has_any(struct sr_target *target, const char *prefix, const char *what,
+/* Fails with @message if @target has nothing under @prefix. Objects behind delete markers count,
+ * because a restore still reads them. */
+static int check_has_any(struct sr_target *target, const char *prefix, const char *message,
                          struct sr_err *err)
 {
     struct sr_err cause = {0};
-    int status = sr_target_list(target, prefix, stop_listing, NULL, &cause);
+    int status = sr_target_list_readable(target, prefix, NULL, stop_listing, NULL, &cause);
     if (status == SR_OK) {
-        return sr_err_set(err, SR_NOT_FOUND,
-                          "%s: all %s have disappeared: check its mount, or its endpoint",
-                          sr_target_title(target), what);
+        return sr_err_set(err, SR_NOT_FOUND, "%s: %s", sr_target_title(target), message);
     }
     return status == SR_EXISTS ? SR_OK : sr_err_set(err, status, "%s", cause.text);
 }
@@ -65,10 +65,14 @@ int sr_check_has_full_backups(struct sr_target *target, uint64_t cluster_id, str
 {
     char prefix[SR_OBJECT_NAME_BYTES_MAX];
     sr_object_prefix(cluster_id, SR_ARCHIVE_FULL, prefix);
-    return check_has_any(target, prefix, "full backups", err);
+    return check_has_any(
+        target, prefix, "all full backups have disappeared: check its mount, or its endpoint", err);
 }
 
 int sr_check_has_subject_keys(struct sr_target *target, struct sr_err *err)
 {
-    return check_has_any(target, SR_TARGET_KEYS_PREFIX, "subject keys", err);
+    return check_has_any(
+        target, SR_TARGET_KEYS_PREFIX,
+        "there are no subject keys: check its mount, and whether they have a location of their own",
+        err);
 }

@@ -2,7 +2,7 @@
  *
  * Determines why an object is absent from a target, before a restore test or a verification reports
  * it as lost. It may instead have been pruned in the meantime, or the target may be a mount point
- * without its disk, which answers every request as if it were empty.
+ * without its disk, which looks like an empty target.
  *
  * The functions block. An error of the target proves neither, so the caller must then report
  * nothing about the backup.

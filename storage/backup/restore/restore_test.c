@@ -355,30 +355,43 @@ static int check_not_pruned(const struct test_run *test_run, struct sr_err *err)
                : SR_OK;
 }
 
+static int check_key_location(struct sr_target *location, bool must_have_keys, struct sr_err *err)
+{
+    SR_TRY(sr_target_probe(location, false, err));
+    return must_have_keys ? sr_check_has_subject_keys(location, err) : SR_OK;
+}
+
+/* The subject keys, without which erasable records cannot be decrypted, may be at other locations.
+ * A store without subjects has none, so an empty location matters only if keys @are_missing. */
+static int check_key_locations(const struct sr_restore_test_options *options, bool are_missing,
+                               struct sr_err *err)
+{
+    const struct sr_subject_source *subjects = &options->subjects;
+    for (size_t i = 0; i < subjects->peers.count; i++) {
+        SR_TRY(check_key_location(subjects->peers.list[i], are_missing, err));
+    }
+    if (subjects->target != NULL) {
+        return check_key_location(subjects->target, are_missing, err);
+    }
+    /* An operator may have forgotten to name their location. */
+    return are_missing && subjects->peers.count == 0
+               ? sr_check_has_subject_keys(options->target, err)
+               : SR_OK;
+}
+
 /* Fails if the state of the target can explain @status, which then shows nothing about the backup.
  * A target that is missing, empty, or denies access gives the same statuses as a bad backup. The
  * probes do not write, because a test needs only read access. */
 static int confirm_fault(const struct test_run *test_run, int status, struct sr_err *err)
 {
-    struct sr_target *target = test_run->options->target;
-    /* The subject keys, without which erasable records cannot be decrypted, may be at a second
-     * location. */
-    struct sr_target *key_target = test_run->options->subjects.target;
-    SR_TRY(sr_target_probe(target, false, err));
-    if (key_target != NULL) {
-        SR_TRY(sr_target_probe(key_target, false, err));
-    }
-    SR_TRY(sr_check_has_full_backups(target, test_run->result->body.cluster_id, err));
-    if (status != SR_NOT_FOUND) {
-        return SR_OK;
-    }
-    if (test_run->unread != NULL) {
-        return check_not_pruned(test_run, err);
-    }
-    /* Apart from an archive, only the keys can be missing during staging. A store without subjects
-     * has none, so an empty location explains no other failure. */
-    return test_run->is_staging && key_target != NULL ? sr_check_has_subject_keys(key_target, err)
-                                                      : SR_OK;
+    const struct sr_restore_test_options *options = test_run->options;
+    bool lacks_archive = status == SR_NOT_FOUND && test_run->unread != NULL;
+    /* Apart from an archive, only the subject keys can be missing during staging. */
+    bool lacks_keys = status == SR_NOT_FOUND && !lacks_archive && test_run->is_staging;
+    SR_TRY(sr_target_probe(options->target, false, err));
+    SR_TRY(sr_check_has_full_backups(options->target, test_run->result->body.cluster_id, err));
+    SR_TRY(check_key_locations(options, lacks_keys, err));
+    return lacks_archive ? check_not_pruned(test_run, err) : SR_OK;
 }
 
 /* Whether @status is the fault of the backup. Otherwise @err has the cause. */

@@ -140,6 +140,21 @@ static void count(struct verifier *verifier, const struct sr_manifest *manifest,
     pthread_mutex_unlock(&verifier->lock);
 }
 
+/* Only the cluster's catalog shows whether it has pruned a backup, or someone else has deleted it.
+ * So this is no fault, but the operator must learn that the backup was not verified. There can be
+ * thousands of incremental ones, which are only counted. */
+static void count_deleted(struct verifier *verifier, const struct sr_manifest *manifest)
+{
+    pthread_mutex_lock(&verifier->lock);
+    verifier->verified->deleted++;
+    if (manifest->body->kind == SR_ARCHIVE_FULL) {
+        sr_plan_warn(verifier->planner.plan,
+                     "full backup %" PRIu64 " was pruned or deleted, and cannot be restored",
+                     manifest->body->sequence);
+    }
+    pthread_mutex_unlock(&verifier->lock);
+}
+
 /* Check one archive, on any thread. A fault is counted, and the others are still checked. */
 static int check_archive(void *arg, struct sr_target *target, size_t index, struct sr_err *err)
 {
@@ -158,6 +173,7 @@ static int check_archive(void *arg, struct sr_target *target, size_t index, stru
         /* A lifecycle rule expires the hidden objects of a pruned backup in any order. */
         if (presence == SR_MANIFEST_ABSENT ||
             (presence == SR_MANIFEST_HIDDEN && may_be_pruned(&verifier->planner, manifest))) {
+            count_deleted(verifier, manifest);
             return SR_OK;
         }
     }

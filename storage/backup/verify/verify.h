@@ -7,7 +7,7 @@
  *                                    with a key also: decrypt, check each record and the totals
  *
  * There may be hundreds of thousands of incremental backups. They are checked from the newest to
- * the oldest, some thousands at a time. Archives that are pruned meanwhile are skipped.
+ * the oldest, some thousands at a time. Archives that are pruned meanwhile are skipped and counted.
  */
 #ifndef SR_STORAGE_BACKUP_VERIFY_VERIFY_H
 #define SR_STORAGE_BACKUP_VERIFY_VERIFY_H
@@ -41,6 +41,7 @@ struct sr_verified {
     uint64_t bytes;         /* of both */
     uint64_t versions;      /* in good archives that were decrypted */
     uint64_t undecryptable; /* good archives that @key does not decrypt */
+    uint64_t deleted;       /* backups that were skipped, because they may have been pruned */
     uint64_t segments;      /* good audit segments */
     uint64_t audit_missing; /* moved audit entries that are in none of them */
     uint64_t faults;        /* archives, manifests, segments, and chains with a fault */

@@ -139,3 +139,31 @@ def test_a_restored_cluster_does_not_survey_an_unmounted_target_as_clean(site):
         )
         assert MAY_LACK_HOLDS in confirmed.stderr, confirmed.stdout + confirmed.stderr
     assert wait_remainder(new, old, "second")["remainder"] == "unread"
+
+
+def test_backup_test_does_not_blame_a_backup_for_a_location_without_keys(site):
+    site.run()
+    put(site.first, b"person/1/notes", b"gout")
+    site.back_up(site.cluster)
+    assert site.first.stop() == 0
+    keys = site.path / "keys"
+    keys.mkdir()
+    (site.target / "subjects").rename(keys / "subjects")
+
+    def run_test(*words):
+        options = "--from", site.url, *words, "--recovery-key", site.key, "--work", site.path, "--no-upload"
+        return site.cluster.strongroom("backup", "test", *options, check=False)
+
+    def assert_no_result(done, cause):
+        assert done.returncode == 1 and cause in done.stderr and "CANNOT BE RESTORED" not in done.stderr, done.stderr
+
+    assert run_test("--from", f"file://{keys}").returncode == 0
+    assert_no_result(run_test(), "no subject keys")
+    with unmounted(keys):
+        assert_no_result(run_test("--from", f"file://{keys}"), f"{keys}: there are no subject keys")
+    assert_no_result(run_test("--from", f"file://{site.path}/absent"), "absent")
+
+    # The location is there, so these keys are really lost.
+    for lost in keys.glob("subjects/*/*"):
+        lost.write_bytes(b"corrupt")
+    assert "CANNOT BE RESTORED" in run_test("--from", f"file://{keys}").stderr

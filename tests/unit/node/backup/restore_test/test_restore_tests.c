@@ -457,7 +457,7 @@ static void test_an_unreachable_target_gives_no_result(void **state)
     end(tester);
 }
 
-/* Unlike a missing directory, a mount point without its disk answers every request. */
+/* Unlike a missing directory, a mount point without its disk passes the probe. */
 static void test_an_empty_mount_point_gives_no_result(void **state)
 {
     struct tester *tester = begin(2);

@@ -332,6 +332,9 @@ static void test_concurrent_pruning_is_not_a_fault(void **state)
     assert_int_equal(remote->verified.faults, 0);
     assert_int_equal(remote->verified.full_backups, remote->full_count - 1);
     assert_int_equal(remote->verified.incrementals, remote->incrementals);
+    assert_int_equal(remote->verified.deleted, 1);
+    assert_true(
+        plan_has_warning(remote->verified.plan, "pruned or deleted, and cannot be restored"));
 }
 
 static void unmount(struct remote *remote, const struct sr_manifest *manifest)
