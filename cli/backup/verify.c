@@ -24,6 +24,7 @@ struct arguments {
     struct source source;
     int64_t min_revision;
     bool lacks_segments;
+    bool lacks_only_keys;
     bool has_other_signer; /* --signed-by has signed none of the cluster's full backups */
 
     /* Progress. */
@@ -114,6 +115,7 @@ static int verify_backups(struct arguments *arguments, struct sr_err *err)
     progress_clear();
     print_result(arguments, &verified);
     arguments->lacks_segments = verified.audit_missing > 0;
+    arguments->lacks_only_keys = verified.lacks_keys && verified.faults == 1;
     arguments->has_other_signer = arguments->source.signed_by != NULL &&
                                   verified.plan->fingerprint[0] == '\0' &&
                                   verified.plan->foreign > 0;
@@ -138,6 +140,10 @@ static const char *hint_for(const struct arguments *arguments, int status)
     }
     if (arguments->lacks_segments) {
         return "copy audit/ from another target: see docs/operations/audit.md";
+    }
+    if (arguments->lacks_only_keys) {
+        return "if the subject keys have a location of their own, name it with a second --from; "
+               "otherwise check `strongroom backup status`";
     }
     return status == SR_CORRUPT ? "create a new full backup with `strongroom backup create`" : NULL;
 }

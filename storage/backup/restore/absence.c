@@ -71,8 +71,7 @@ int sr_check_has_full_backups(struct sr_target *target, uint64_t cluster_id, str
 
 int sr_check_has_subject_keys(struct sr_target *target, struct sr_err *err)
 {
-    return check_has_any(
-        target, SR_TARGET_KEYS_PREFIX,
-        "there are no subject keys: check its mount, and whether they have a location of their own",
-        err);
+    return check_has_any(target, SR_TARGET_KEYS_PREFIX,
+                         "all subject keys have disappeared: check its mount, or its endpoint",
+                         err);
 }

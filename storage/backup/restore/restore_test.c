@@ -56,8 +56,8 @@ struct test_run {
     struct sr_keyring *keyring;
     uint64_t cluster_id; /* of the scratch state */
     uint64_t member_id;
-    bool is_known; /* the result identifies its archive */
-    bool is_staging;
+    bool is_known;   /* the result identifies its archive */
+    bool lacks_keys; /* the subject keys could not be read, which has ended the test */
     /* The archive that could not be read from the target, which has ended the test; or NULL. */
     const struct sr_manifest *unread;
 };
@@ -313,6 +313,7 @@ static int stage(struct test_run *test_run, struct sr_stage_result *ret, struct 
         .arg = test_run,
     };
     int status = sr_stage_run(&stage, ret, err);
+    test_run->lacks_keys = stage.lacks_keys;
     sr_archive_stream_close(&test_run->consolidated);
     if (test_run->consolidated.err.status != SR_OK) {
         test_run->unread = test_run->consolidated.manifest;
@@ -355,28 +356,14 @@ static int check_not_pruned(const struct test_run *test_run, struct sr_err *err)
                : SR_OK;
 }
 
-static int check_key_location(struct sr_target *location, bool must_have_keys, struct sr_err *err)
+/* The subject keys, without which erasable records cannot be decrypted, may be at another location
+ * than the backups. That can be an empty mount point too. */
+static int check_key_location(const struct sr_restore_test_options *options, struct sr_err *err)
 {
+    struct sr_target *location =
+        options->subjects.target != NULL ? options->subjects.target : options->target;
     SR_TRY(sr_target_probe(location, false, err));
-    return must_have_keys ? sr_check_has_subject_keys(location, err) : SR_OK;
-}
-
-/* The subject keys, without which erasable records cannot be decrypted, may be at other locations.
- * A store without subjects has none, so an empty location matters only if keys @are_missing. */
-static int check_key_locations(const struct sr_restore_test_options *options, bool are_missing,
-                               struct sr_err *err)
-{
-    const struct sr_subject_source *subjects = &options->subjects;
-    for (size_t i = 0; i < subjects->peers.count; i++) {
-        SR_TRY(check_key_location(subjects->peers.list[i], are_missing, err));
-    }
-    if (subjects->target != NULL) {
-        return check_key_location(subjects->target, are_missing, err);
-    }
-    /* An operator may have forgotten to name their location. */
-    return are_missing && subjects->peers.count == 0
-               ? sr_check_has_subject_keys(options->target, err)
-               : SR_OK;
+    return sr_check_has_subject_keys(location, err);
 }
 
 /* Fails if the state of the target can explain @status, which then shows nothing about the backup.
@@ -385,13 +372,13 @@ static int check_key_locations(const struct sr_restore_test_options *options, bo
 static int confirm_fault(const struct test_run *test_run, int status, struct sr_err *err)
 {
     const struct sr_restore_test_options *options = test_run->options;
-    bool lacks_archive = status == SR_NOT_FOUND && test_run->unread != NULL;
-    /* Apart from an archive, only the subject keys can be missing during staging. */
-    bool lacks_keys = status == SR_NOT_FOUND && !lacks_archive && test_run->is_staging;
     SR_TRY(sr_target_probe(options->target, false, err));
     SR_TRY(sr_check_has_full_backups(options->target, test_run->result->body.cluster_id, err));
-    SR_TRY(check_key_locations(options, lacks_keys, err));
-    return lacks_archive ? check_not_pruned(test_run, err) : SR_OK;
+    if (test_run->lacks_keys) {
+        return check_key_location(options, err);
+    }
+    return status == SR_NOT_FOUND && test_run->unread != NULL ? check_not_pruned(test_run, err)
+                                                              : SR_OK;
 }
 
 /* Whether @status is the fault of the backup. Otherwise @err has the cause. */
@@ -407,6 +394,10 @@ static bool is_backup_fault(const struct test_run *test_run, int status, struct 
     is_fault = is_fault || (status == SR_KEY && test_run->options->keys.secret != NULL);
     /* A result must name its backup, and a canceled test shows nothing about it. */
     if (!is_fault || !test_run->is_known || is_stopped(test_run)) {
+        return false;
+    }
+    if (test_run->lacks_keys && !test_run->options->knows_key_location) {
+        sr_err_prefix(err, "no result, because the keys may have a location that was not named");
         return false;
     }
     if (confirm_fault(test_run, status, &other) != SR_OK) {
@@ -457,7 +448,6 @@ static int run_test(struct test_run *test_run, struct sr_err *err)
     SR_TRY(make_workdir(test_run, err));
     SR_TRY(make_plan(test_run, err));
     SR_TRY(fetch_archives(test_run, err));
-    test_run->is_staging = true;
     return restore(test_run, err);
 }
 

@@ -259,8 +259,10 @@ int sr_stage_run(struct sr_stage *stage, struct sr_stage_result *ret, struct sr_
     struct sr_subject_source source = stage->subjects;
     source.fetched = &result.keys_head;
     source.corruption = &result.keys_corruption;
-    SR_TRY(
-        sr_subject_keys_for(stage->plan, &source, stage->fetch->target, *stage->keys, &keys, err));
+    int status =
+        sr_subject_keys_for(stage->plan, &source, stage->fetch->target, *stage->keys, &keys, err);
+    stage->lacks_keys = status != SR_OK;
+    SR_TRY(status);
     struct sr_keys_point point = {result.keys_head.cluster_id, result.keys_head.index};
     struct sr_keys_point none = {0};
     /* The keys also show who is erased, or hidden until an erasure. If there are doubts about them,
@@ -286,7 +288,7 @@ int sr_stage_run(struct sr_stage *stage, struct sr_stage_result *ret, struct sr_
      * not decrypt. Those would otherwise fail the restore. */
     stage->staged.drops_keyless = stage->subjects.drops_keyless;
     SR_TRY(sr_staged_open(&stage->staged, &staging.staged, err));
-    int status = stage_archives(&staging, &result, err);
+    status = stage_archives(&staging, &result, err);
     sr_staged_close(staging.staged);
     SR_TRY(status);
     *ret = result;

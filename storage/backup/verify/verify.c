@@ -395,6 +395,7 @@ static int verify_subject_keys(struct verifier *verifier, struct sr_err *err)
                                        &keys, err);
     sr_buf_wipe(&keys);
     if (is_fault(status)) {
+        verifier->verified->lacks_keys = true;
         record_fault(verifier, err->text);
         return SR_OK;
     }

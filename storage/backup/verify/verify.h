@@ -45,6 +45,7 @@ struct sr_verified {
     uint64_t segments;      /* good audit segments */
     uint64_t audit_missing; /* moved audit entries that are in none of them */
     uint64_t faults;        /* archives, manifests, segments, and chains with a fault */
+    bool lacks_keys;        /* one of the faults is that the subject keys are missing or corrupt */
 };
 
 /* Checks everything. SR_OK: the check completed, and ret->faults counts the problems. SR_NOT_FOUND:

@@ -141,29 +141,39 @@ def test_a_restored_cluster_does_not_survey_an_unmounted_target_as_clean(site):
     assert wait_remainder(new, old, "second")["remainder"] == "unread"
 
 
-def test_backup_test_does_not_blame_a_backup_for_a_location_without_keys(site):
+def test_the_commands_do_not_blame_a_backup_for_keys_that_may_be_elsewhere(site):
     site.run()
     put(site.first, b"person/1/notes", b"gout")
     site.back_up(site.cluster)
     assert site.first.stop() == 0
     keys = site.path / "keys"
-    keys.mkdir()
-    (site.target / "subjects").rename(keys / "subjects")
+    second = "--from", f"file://{keys}"
+    shutil.copytree(site.target / "subjects", keys / "subjects")
+
+    def run_backup(command, *words):
+        options = "--from", site.url, *words, "--recovery-key", site.key
+        return site.cluster.strongroom("backup", command, *options, check=False)
 
     def run_test(*words):
-        options = "--from", site.url, *words, "--recovery-key", site.key, "--work", site.path, "--no-upload"
-        return site.cluster.strongroom("backup", "test", *options, check=False)
+        return run_backup("test", *words, "--work", site.path, "--no-upload")
 
-    def assert_no_result(done, cause):
-        assert done.returncode == 1 and cause in done.stderr and "CANNOT BE RESTORED" not in done.stderr, done.stderr
+    def assert_no_result(done):
+        assert done.returncode == 1 and "no result" in done.stderr, done.stderr
+        assert "CANNOT BE RESTORED" not in done.stderr
 
-    assert run_test("--from", f"file://{keys}").returncode == 0
-    assert_no_result(run_test(), "no subject keys")
-    with unmounted(keys):
-        assert_no_result(run_test("--from", f"file://{keys}"), f"{keys}: there are no subject keys")
-    assert_no_result(run_test("--from", f"file://{site.path}/absent"), "absent")
+    # What a move of the keys leaves at the target must not pass for their location.
+    old_keys = list(site.target.glob("subjects/*/*"))
+    for change in (lambda path: path.write_bytes(b"corrupt"), lambda path: path.unlink()):
+        for path in old_keys:
+            change(path)
+        assert run_test(*second).returncode == 0
+        assert_no_result(run_test())
+        with unmounted(keys):
+            assert_no_result(run_test(*second))
+        verified = run_backup("verify")
+        assert verified.returncode == 1 and "second --from" in verified.stderr
 
-    # The location is there, so these keys are really lost.
-    for lost in keys.glob("subjects/*/*"):
-        lost.write_bytes(b"corrupt")
-    assert "CANNOT BE RESTORED" in run_test("--from", f"file://{keys}").stderr
+    # The keys cannot explain a corrupt archive.
+    for archive in site.target.glob("*/full/*.sra"):
+        archive.write_bytes(b"corrupt")
+    assert "CANNOT BE RESTORED" in run_test("--from", f"file://{site.path}/absent").stderr
