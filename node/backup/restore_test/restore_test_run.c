@@ -156,7 +156,6 @@ static int test_backup(struct restore_test_job *job, const Strongroom__BackupCat
         .manifest_sha256 = entry->manifest_sha256.data,
         .keys = {.secret = secret},
         .subjects = {.target = job->subject_keys},
-        .knows_key_location = true,
         .work = tests->path,
         .disk_reserve_bytes = grant->reserve_bytes,
         .state_bytes = grant->state_bytes,

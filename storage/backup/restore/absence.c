@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
  * Queries a target again for what should accompany an absent object: the manifest of an archive, or
- * any other object of its kind.
+ * any full backup.
  */
 #include "storage/backup/restore/absence.h"
 
@@ -48,30 +48,17 @@ static int stop_listing(void *arg, const struct sr_target_object *object, struct
     return sr_err_set(err, SR_EXISTS, "the listing is not empty");
 }
 
-/* Fails with @message if @target has nothing under @prefix. Objects behind delete markers count,
- * because a restore still reads them. */
-static int check_has_any(struct sr_target *target, const char *prefix, const char *message,
-                         struct sr_err *err)
-{
-    struct sr_err cause = {0};
-    int status = sr_target_list_readable(target, prefix, NULL, stop_listing, NULL, &cause);
-    if (status == SR_OK) {
-        return sr_err_set(err, SR_NOT_FOUND, "%s: %s", sr_target_title(target), message);
-    }
-    return status == SR_EXISTS ? SR_OK : sr_err_set(err, status, "%s", cause.text);
-}
-
+/* Objects behind delete markers count, because a restore still reads them. */
 int sr_check_has_full_backups(struct sr_target *target, uint64_t cluster_id, struct sr_err *err)
 {
     char prefix[SR_OBJECT_NAME_BYTES_MAX];
+    struct sr_err cause = {0};
     sr_object_prefix(cluster_id, SR_ARCHIVE_FULL, prefix);
-    return check_has_any(
-        target, prefix, "all full backups have disappeared: check its mount, or its endpoint", err);
-}
-
-int sr_check_has_subject_keys(struct sr_target *target, struct sr_err *err)
-{
-    return check_has_any(target, SR_TARGET_KEYS_PREFIX,
-                         "all subject keys have disappeared: check its mount, or its endpoint",
-                         err);
+    int status = sr_target_list_readable(target, prefix, NULL, stop_listing, NULL, &cause);
+    if (status == SR_OK) {
+        return sr_err_set(err, SR_NOT_FOUND,
+                          "%s: all full backups have disappeared: check its mount, or its endpoint",
+                          sr_target_title(target));
+    }
+    return status == SR_EXISTS ? SR_OK : sr_err_set(err, status, "%s", cause.text);
 }

@@ -28,7 +28,5 @@ int sr_manifest_find(struct sr_target *target, const struct sr_manifest *manifes
 /* Checks that @target has any object of a full backup of @cluster_id. Pruning always leaves one.
  * SR_NOT_FOUND: it has none. Other errors are the target's. */
 int sr_check_has_full_backups(struct sr_target *target, uint64_t cluster_id, struct sr_err *err);
-/* The same for any object of the subject keys. */
-int sr_check_has_subject_keys(struct sr_target *target, struct sr_err *err);
 
 #endif

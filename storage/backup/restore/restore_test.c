@@ -356,16 +356,6 @@ static int check_not_pruned(const struct test_run *test_run, struct sr_err *err)
                : SR_OK;
 }
 
-/* The subject keys, without which erasable records cannot be decrypted, may be at another location
- * than the backups. That can be an empty mount point too. */
-static int check_key_location(const struct sr_restore_test_options *options, struct sr_err *err)
-{
-    struct sr_target *location =
-        options->subjects.target != NULL ? options->subjects.target : options->target;
-    SR_TRY(sr_target_probe(location, false, err));
-    return sr_check_has_subject_keys(location, err);
-}
-
 /* Fails if the state of the target can explain @status, which then shows nothing about the backup.
  * A target that is missing, empty, or denies access gives the same statuses as a bad backup. The
  * probes do not write, because a test needs only read access. */
@@ -374,9 +364,6 @@ static int confirm_fault(const struct test_run *test_run, int status, struct sr_
     const struct sr_restore_test_options *options = test_run->options;
     SR_TRY(sr_target_probe(options->target, false, err));
     SR_TRY(sr_check_has_full_backups(options->target, test_run->result->body.cluster_id, err));
-    if (test_run->lacks_keys) {
-        return check_key_location(options, err);
-    }
     return status == SR_NOT_FOUND && test_run->unread != NULL ? check_not_pruned(test_run, err)
                                                               : SR_OK;
 }
@@ -396,8 +383,10 @@ static bool is_backup_fault(const struct test_run *test_run, int status, struct 
     if (!is_fault || !test_run->is_known || is_stopped(test_run)) {
         return false;
     }
-    if (test_run->lacks_keys && !test_run->options->knows_key_location) {
-        sr_err_prefix(err, "no result, because the keys may have a location that was not named");
+    /* The keys are not part of the backup. Their location may be unmounted, or unknown to the
+     * caller, and a node stores lost ones again. A failed result would outlast all of that. */
+    if (test_run->lacks_keys) {
+        sr_err_prefix(err, "no result, because the keys are lost or at another location");
         return false;
     }
     if (confirm_fault(test_run, status, &other) != SR_OK) {

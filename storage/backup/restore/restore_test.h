@@ -52,11 +52,9 @@ struct sr_restore_test_options {
     uint64_t last_incremental;
     struct sr_archive_keyring keys; /* to decrypt the archives */
     /* Where the keys of the subjects (the people whose records can be erased) are. No archive has
-     * them, and their records are unreadable without them, so they are tested too. */
+     * them, and their records are unreadable without them, so they are tested too. If they are
+     * missing or corrupt, the test returns that error, and no result. */
     struct sr_subject_source subjects;
-    /* That source is from the cluster's policy. Otherwise missing or corrupt keys give an error and
-     * no result, because the right ones may be elsewhere. */
-    bool knows_key_location;
 
     /* How to run the test. */
     const char *work; /* a directory for this test alone; removed before and after */
