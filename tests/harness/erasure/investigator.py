@@ -149,7 +149,7 @@ class Investigator:
         elif name.endswith(".srk") and b"SRSIGNED" in file:
             ciphertext = file[: -4 - u32(file, len(file) - 4)]
             wrapped = file.index(sha256(ciphertext)) + 32 + 3
-            key = self.unwrap(file[wrapped + 89 :], name[name.index("subjects/") :].encode())
+            key = self.unwrap(file[wrapped + 89 :], name[name.rindex("subjects/") :].encode())
             plain = decrypt(key, 17, ciphertext)
             end = 4 + u32(plain) + HEAD_BYTES
             self.take_part(plain[end - HEAD_BYTES : end])
