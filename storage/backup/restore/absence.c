@@ -48,7 +48,7 @@ static int stop_listing(void *arg, const struct sr_target_object *object, struct
     return sr_err_set(err, SR_EXISTS, "the listing is not empty");
 }
 
-/* Objects behind delete markers count, because a restore still reads them. */
+/* Objects that delete markers hide count, because a restore still reads them. */
 int sr_check_has_full_backups(struct sr_target *target, uint64_t cluster_id, struct sr_err *err)
 {
     char prefix[SR_OBJECT_NAME_BYTES_MAX];

@@ -16,12 +16,12 @@
 /* A cluster prunes the manifest of a backup before its archive. */
 enum sr_manifest_presence {
     SR_MANIFEST_PRESENT, /* so a missing archive is lost */
-    /* It is behind a delete marker. A restore still uses it, and so fails without its archive. */
+    /* A delete marker hides it. A restore still uses it, and so fails without its archive. */
     SR_MANIFEST_HIDDEN,
     SR_MANIFEST_ABSENT /* the backup was deleted since its manifest was read */
 };
 
-/* Looks for the file of @manifest at @target again. Errors are the target's. */
+/* Searches for the file of @manifest at @target again. Errors are the target's. */
 int sr_manifest_find(struct sr_target *target, const struct sr_manifest *manifest,
                      enum sr_manifest_presence *ret, struct sr_err *err);
 

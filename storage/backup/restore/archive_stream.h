@@ -24,7 +24,7 @@ struct sr_archive_stream {
 
     /* For the caller to read. */
     uint64_t fetched_bytes;             /* downloaded, of all archives */
-    const struct sr_manifest *manifest; /* of the current archive; NULL: none has begun */
+    const struct sr_manifest *manifest; /* of the current archive; NULL: none was started */
     /* Why that archive could not be read; or SR_OK. This distinguishes such an error from one that
      * the consumer of the bytes has found. */
     struct sr_err err;

@@ -161,7 +161,7 @@ def test_the_commands_do_not_blame_a_backup_for_keys_that_may_be_elsewhere(site)
         assert done.returncode == 1 and "no result" in done.stderr, done.stderr
         assert "CANNOT BE RESTORED" not in done.stderr
 
-    # What a move of the keys leaves at the target must not pass for their location.
+    # Objects that remain at the target after the keys have moved must not cause a failed result.
     old_keys = list(site.target.glob("subjects/*/*"))
     for change in (lambda path: path.write_bytes(b"corrupt"), lambda path: path.unlink()):
         for path in old_keys:
