@@ -49,6 +49,9 @@ FIXED = {
     "TZ": "UTC",
     "PYTHONDONTWRITEBYTECODE": "1",
     "ETCDCTL_API": "3",
+    # The tests use OpenSSL's defaults, like Debian. The system's file can select other algorithms, and so change what a
+    # test covers and costs: with OpenSSL 3.0, a key exchange with P-384 takes 20 times as long as one with X25519.
+    "OPENSSL_CONF": os.devnull,
     "AWS_EC2_METADATA_DISABLED": "true",  # no test may use the role of the machine that runs it
     # Azure and Google Cloud have no such switch, so their metadata services are at a closed port.
     "AZURE_POD_IDENTITY_AUTHORITY_HOST": "http://127.0.0.1:9",
