@@ -680,6 +680,7 @@ class Cluster:
             text=True,
             timeout=2 * WAIT_TIMEOUT_S,
             check=False,
+            env={**os.environ, "GOMAXPROCS": "1"},  # Go's idle threads would add a fifth to the cost of each call
         )
         if nodes is None and "call a voter" in result.stderr:  # etcdctl has picked a standby
             voters = [node for node in self.nodes if node.is_running() and not self.is_standby(node)]
