@@ -304,6 +304,7 @@ class TestArgoWithACompanyCa:
     @staticmethod
     def create_ca(kube, name):
         kube.run(f"""openssl req -x509 -newkey ed25519 -nodes -keyout {name}.key -out {name}.crt -subj /CN={name} \
+                         -addext basicConstraints=critical,CA:TRUE \
                          -addext keyUsage=keyCertSign -addext nameConstraints=permitted\\;DNS:corp.example,permitted\\;DNS:svc""")
 
     @staticmethod

@@ -39,7 +39,8 @@ def ansible(tmp_path_factory):
 def create_ca(ansible, ca, certificate):
     sh(
         f"""openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -subj /CN={ca} -days 30 \
-            -addext keyUsage=critical,keyCertSign,cRLSign -keyout {ca}.key -out {ca}.crt
+            -addext basicConstraints=critical,CA:TRUE -addext keyUsage=critical,keyCertSign,cRLSign \
+            -keyout {ca}.key -out {ca}.crt
         install -D {ca}.crt {ansible.home}/{certificate}""",
         cwd=ansible.site.dir,
     )

@@ -66,8 +66,9 @@ def test_there_is_one_default_policy(stack):
 
 @pytest.mark.parametrize("algorithm", ["rsa:2048", "ed25519"])
 def test_an_existing_intermediate_ca_issues_the_certificates(stack, algorithm):
-    openssl("req -x509 -newkey ed25519 -nodes -keyout top.key -out top.crt -subj /CN=top")
-    openssl(f"req -x509 -newkey {algorithm} -nodes -keyout ca.key -out ca.crt -subj /CN=ca -CA top.crt -CAkey top.key")
+    new_ca = "req -x509 -nodes -addext basicConstraints=critical,CA:TRUE"
+    openssl(f"{new_ca} -newkey ed25519 -keyout top.key -out top.crt -subj /CN=top")
+    openssl(f"{new_ca} -newkey {algorithm} -keyout ca.key -out ca.crt -subj /CN=ca -CA top.crt -CAkey top.key")
     key, certificate, top = (pathlib.Path(name).read_text() for name in ("ca.key", "ca.crt", "top.crt"))
     pathlib.Path("all.pem").write_text(certificate + top + key)
     cluster = Initialized(stack, "--ca-cert=all.pem", "--ca-key=ca.key")

@@ -93,9 +93,8 @@ def make_certificates(directory):
         subprocess.run(["openssl", *args], cwd=directory, check=True, capture_output=True)
 
     key = ["-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:P-256", "-nodes"]
-    openssl(
-        "req", "-x509", *key, "-days", "30", "-subj", "/CN=Strongroom test CA", "-keyout", "ca.key", "-out", "ca.pem"
-    )
+    ca = ["-subj", "/CN=Strongroom test CA", "-addext", "basicConstraints=critical,CA:TRUE"]
+    openssl("req", "-x509", *key, *ca, "-days", "30", "-keyout", "ca.key", "-out", "ca.pem")
     openssl("req", *key, "-subj", "/CN=localhost", "-keyout", "server.key", "-out", "server.csr")
     (directory / "names").write_text("subjectAltName=DNS:localhost,IP:127.0.0.1\n")
     openssl(
