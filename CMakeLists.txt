@@ -35,8 +35,8 @@ find_program(CCACHE ccache)
 if(STRONGROOM_CCACHE AND CCACHE AND NOT CMAKE_C_COMPILER_LAUNCHER)
     set(CMAKE_C_COMPILER_LAUNCHER env CCACHE_BASEDIR=${PROJECT_SOURCE_DIR} CCACHE_NOHASHDIR=1 CCACHE_DEPEND=1
         CCACHE_SLOPPINESS=pch_defines,time_macros)
-    # ccache recognizes GCC only by its file name, which a wrapper hides. For any other compiler, it precompiles the
-    # headers again in each checkout, and then compiles every file again, because the result is never identical.
+    # ccache recognizes GCC by its file name, which a wrapper script hides. It then does not reuse the precompiled
+    # headers of another checkout. New ones are never identical, so every file that uses them would miss the cache.
     if(CMAKE_C_COMPILER_ID STREQUAL "GNU")
         list(APPEND CMAKE_C_COMPILER_LAUNCHER CCACHE_COMPILERTYPE=gcc)
     endif()
