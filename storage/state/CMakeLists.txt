@@ -40,7 +40,8 @@ strongroom_library(sr_state
         policy_change/index_command.c policy_change/merge_action.c policy_change/pending_command.c
         policy_change/policy_command.c policy_change/policy_effects.c policy_change/purge_command.c
         policy_change/issuer_command.c policy_change/revocations.c policy_change/settings_command.c policy_change/step.c
-        takeover/from_keys.c takeover/install.c takeover/install_command.c takeover/install_context.c
+        takeover/from_keys.c takeover/later_keys.c
+        takeover/install.c takeover/install_command.c takeover/install_context.c
         takeover/install_markers.c takeover/install_policy.c takeover/install_purges.c takeover/install_register.c
         takeover/subject_commands.c takeover/subject_holds.c takeover/subject_scan.c
         takeover/install_subjects.c takeover/install_users.c

@@ -92,9 +92,12 @@ int restore_build(struct restore *restore)
     sr_takeover_reader_list_erasures(&restore->takeover.reader, request.subjects.current_id,
                                      &erasures);
     request.subjects.current_erasures = sr_buf_bytes(&erasures);
+    request.subjects.later = sr_takeover_reader_list_signers(&restore->takeover.reader,
+                                                             &restore->source.current_at_keys);
     restore_progress_begin(&restore->progress, request.plan);
     struct sr_restored created;
     int status = sr_restore_create(&request, &created, &restore->err);
+    sr_free(request.subjects.later.list);
     progress_clear();
     SR_TRY(status);
     print_created(restore, &created);

@@ -196,6 +196,14 @@ bool restore_list_lost_keys(struct losses *losses, const struct sr_stage_result 
     return is_corrupt || result->staged.keyless > 0;
 }
 
+void restore_list_unrepeated_erasures(struct losses *losses, const struct sr_stage_result *result)
+{
+    if (result->staged.merged.undecided_erasures > 0) {
+        losses_list(losses,
+                    SR_LOSS(UNREPEATED_ERASURES, NULL, result->staged.merged.undecided_erasures));
+    }
+}
+
 void restore_list_unknown_leases(struct losses *losses, const struct sr_stage_result *result)
 {
     if (result->staged.unknown_leases > 0) {

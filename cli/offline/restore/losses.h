@@ -72,5 +72,7 @@ void restore_list_unaudited_prefixes(struct losses *losses, const struct sr_poli
  * long after the bound. */
 int restore_check_distrusted_point(const struct takeover *takeover, const struct sr_plan *plan,
                                    struct sr_err *err);
+/* Lists the erasures in the keys of later clusters that the build has not repeated. */
+void restore_list_unrepeated_erasures(struct losses *losses, const struct sr_stage_result *result);
 
 #endif

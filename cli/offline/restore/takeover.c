@@ -333,8 +333,15 @@ static bool use_trusted_keys(struct restore *restore, struct sr_subject_keys_cor
     return false;
 }
 
+static bool has_foreign_keys(const struct restore *restore)
+{
+    uint64_t cluster_id = restore->keys_head.cluster_id;
+    return cluster_id != 0 && cluster_id != restore->plan->cluster_id;
+}
+
 /* Lists what the subject keys lack, so that the operator need not wait for the build to learn it.
- * If the locations of --from have no intact keys, it searches as the build will. */
+ * If the locations of --from have no intact keys of the restored cluster, it searches as the build
+ * will. */
 static int list_key_losses(struct restore *restore)
 {
     struct takeover *takeover = &restore->takeover;
@@ -342,7 +349,7 @@ static int list_key_losses(struct restore *restore)
     bool is_doubtful = !restore->has_intact_keys || has_unsigned_keys(restore) ||
                        sr_trust_excludes(&takeover->reader.trust, restore->keys_head.cluster_id);
     bool is_found = is_doubtful && use_trusted_keys(restore, &corruption);
-    if (!is_found && !restore->has_intact_keys) {
+    if (!is_found && (!restore->has_intact_keys || has_foreign_keys(restore))) {
         int status = find_keys(restore, &corruption);
         if (status == SR_KEY) {
             restore_print_error(RESTORE_NEEDS_NEWER_KEY);
@@ -354,10 +361,9 @@ static int list_key_losses(struct restore *restore)
         restore_list_corrupt_keys(restore_losses_of(restore), &corruption, &restore->keys_head);
     /* Corrupt keys, and those of another or a compromised cluster, may not decrypt all records.
      * Only the build can count those, and a consent before it would not cover them. */
-    uint64_t cluster_id = restore->keys_head.cluster_id;
-    takeover->expects_losses = is_corrupt ||
-                               sr_trust_excludes(&takeover->reader.trust, cluster_id) ||
-                               (cluster_id != 0 && cluster_id != restore->plan->cluster_id);
+    takeover->expects_losses =
+        is_corrupt || has_foreign_keys(restore) ||
+        sr_trust_excludes(&takeover->reader.trust, restore->keys_head.cluster_id);
     return SR_OK;
 }
 
@@ -412,6 +418,7 @@ int restore_confirm_losses(void *arg, const struct sr_stage_result *result, stru
      * ones. */
     restore->takeover.may_lack_keys = restore_list_lost_keys(losses, result);
     restore_list_distrusted_erasures(losses, &restore->takeover, result);
+    restore_list_unrepeated_erasures(losses, result);
     restore_list_unknown_leases(losses, result);
     /* The new cluster has the level of its configuration, whatever that of the backups is. */
     const struct sr_unenforced_indexes *unenforced = &result->staged.merged.unenforced;

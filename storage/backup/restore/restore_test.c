@@ -57,7 +57,7 @@ struct test_run {
     uint64_t cluster_id; /* of the scratch state */
     uint64_t member_id;
     bool is_known;   /* the result identifies its archive */
-    bool lacks_keys; /* the subject keys could not be read, so the test was aborted */
+    bool lacks_keys; /* the backup's subject keys were not found, so the test was aborted */
     /* The archive whose failed download aborted the test; or NULL. */
     const struct sr_manifest *unread;
 };

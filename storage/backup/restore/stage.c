@@ -22,6 +22,7 @@
 
 #include "base/check.h"
 #include "base/tree.h"
+#include "proto/level.h"
 #include "storage/backup/restore/subject_keys_fetch.h"
 
 /* A consumed archive is freed in steps of this size, a multiple of every usual block size. */
@@ -242,6 +243,40 @@ static uint64_t until_index(const struct sr_plan *plan)
     return plan->until_ms == 0 ? 0 : plan->steps[last]->body->index;
 }
 
+struct later_keys {
+    struct sr_later_keys *list;
+    size_t count;
+};
+
+static void later_keys_close(struct later_keys *later)
+{
+    for (size_t i = 0; i < later->count; i++) {
+        sr_buf_wipe(&later->list[i].keys);
+    }
+    sr_free(later->list);
+}
+
+/* Fills the zeroed @ret with the keys of those later clusters that have any. */
+static int fetch_later_keys(const struct sr_stage *stage, struct later_keys *ret,
+                            struct sr_err *err)
+{
+    const struct sr_later_signers *signers = &stage->subjects.later;
+    /* A manifest's format is its cluster's feature level, which a successor cannot lower. */
+    const struct sr_plan *plan = stage->plan;
+    const struct sr_manifest *newest = plan->newest != NULL ? plan->newest : sr_plan_last(plan);
+    bool has_doubts =
+        newest->body->format < SR_LEVEL_FINAL_ERASURES || stage->subjects.distrusted_count > 0;
+    ret->list = sr_calloc(signers->count + 1, sizeof(*ret->list));
+    for (size_t i = 0; i < signers->count; i++) {
+        struct sr_later_keys *next = &ret->list[ret->count];
+        SR_TRY(sr_subject_keys_of_later(stage->plan, &stage->subjects, stage->fetch->target,
+                                        *stage->keys, &signers->list[i], next, err));
+        next->has_ambiguous_erasures = has_doubts;
+        ret->count += next->keys.size > 0;
+    }
+    return SR_OK;
+}
+
 int sr_stage_run(struct sr_stage *stage, struct sr_stage_result *ret, struct sr_err *err)
 {
     struct sr_stage_result result = {0};
@@ -287,8 +322,15 @@ int sr_stage_run(struct sr_stage *stage, struct sr_stage_result *ret, struct sr_
     /* A caller that accepts incomplete keys must also let staging delete the records that they do
      * not decrypt. Those would otherwise fail the restore. */
     stage->staged.drops_keyless = stage->subjects.drops_keyless;
+    SR_AUTO(later_keys_close) struct later_keys later = {0};
+    SR_TRY(fetch_later_keys(stage, &later, err));
+    stage->staged.later_keys = later.list;
+    stage->staged.later_key_count = later.count;
     SR_TRY(sr_staged_open(&stage->staged, &staging.staged, err));
     status = stage_archives(&staging, &result, err);
+    /* A successor may never have had a subject, and any later keys may have dropped one whose
+     * backups have expired. Another location can still have its key. */
+    stage->lacks_keys = status != SR_OK && sr_staged_has_keyless(staging.staged);
     sr_staged_close(staging.staged);
     SR_TRY(status);
     *ret = result;

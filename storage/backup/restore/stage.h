@@ -57,7 +57,9 @@ struct sr_stage {
      * reads ahead in the archive, and may call it, but never two at once. */
     void (*progress)(void *arg, size_t number, uint64_t bytes);
     void *arg;
-    bool lacks_keys; /* set by sr_stage_run: it has failed to read the subject keys */
+    /* Set by sr_stage_run: it has failed to read the subject keys, or they do not decrypt all
+     * records. That failure shows nothing about the backups. */
+    bool lacks_keys;
 };
 
 struct sr_stage_result {

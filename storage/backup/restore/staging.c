@@ -588,6 +588,10 @@ static int update_state(struct sr_staged *staged, struct sr_err *err)
     /* The keys also show who is hidden or erased. If they are incomplete, outdated, or distrusted,
      * the control rows correct them. */
     SR_TRY(sr_control_install_override_keys(install, writer->store, options->keys_doubts, err));
+    for (size_t i = 0; i < options->later_key_count; i++) {
+        SR_TRY(sr_control_install_select_later_keys(install, writer->store, &options->later_keys[i],
+                                                    err));
+    }
     SR_TRY(sr_control_install_finish(install, writer->store, options->keys_point, &staged->merged,
                                      err));
     /* Only a new cluster has consumers of its change feed. A test of the backups has none. */
@@ -624,4 +628,9 @@ int sr_staged_finish(struct sr_staged *staged, struct sr_staged_result *ret, str
     SR_TRY_PREFIX(update_state(staged, err), err, "stage an archive");
     fill_result(staged, ret);
     return SR_OK;
+}
+
+bool sr_staged_has_keyless(const struct sr_staged *staged)
+{
+    return staged->keyless > 0;
 }

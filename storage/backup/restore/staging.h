@@ -29,6 +29,7 @@
 #include "storage/snapshot/progress.h"
 #include "storage/state/audit/audit_offline.h"
 #include "storage/state/takeover/install.h"
+#include "storage/state/takeover/later_keys.h"
 
 struct sr_staged;
 
@@ -72,6 +73,9 @@ struct sr_staged_options {
     struct sr_keys_point stale_keys;
     /* Reasons to prefer the control rows where they and the keys disagree about a subject. */
     struct sr_keys_doubts keys_doubts;
+    /* The keys of later clusters, whose erasures are repeated too. They are borrowed. */
+    const struct sr_later_keys *later_keys;
+    size_t later_key_count;
     /* Delete the records whose subject keys are lost. Otherwise they make finish fail. */
     bool drops_keyless;
     struct sr_audit_origin origin; /* for the audit entries of deleted records; zeros: none */
@@ -141,6 +145,9 @@ struct sr_staged_result {
  * was full at the final sync. SR_CORRUPT: the data on disk differs from what was put, or records
  * lack their keys. SR_CLOSED: options.stopping was set, or an earlier call has failed. */
 int sr_staged_finish(struct sr_staged *staged, struct sr_staged_result *ret, struct sr_err *err);
+/* Whether sr_staged_finish has found records that the subject keys neither decrypt nor show as
+ * erased. It is valid after a failure too. */
+bool sr_staged_has_keyless(const struct sr_staged *staged);
 void sr_staged_close(struct sr_staged *staged); /* accepts NULL */
 
 /* Stages all of @reader, which has returned no chunk yet: begin, put each chunk, end. A second

@@ -13,6 +13,10 @@
  * 2. the cluster's own keys;
  * 3. those of the current cluster, which deletes the old keys once it has inherited the backups.
  *
+ * If the locations yield the keys of different clusters, the cluster's own are preferred, because a
+ * successor may never have had some subjects, or may have dropped them. The successor's erasures
+ * are then repeated from its backups and its keys (decision 0521).
+ *
  * Each object is read from whichever of its versions, or those of its mirror, is intact.
  *
  * If the keys are missing or corrupt at every location, the caller may allow incomplete or older
@@ -388,14 +392,47 @@ static int fetch_successors(const struct search *search, struct sr_target *targe
 
 /* ---- Locations ---- */
 
-static int search_location(const struct search *search, struct sr_target *location,
-                           struct sr_buf *ret, struct sr_err *err)
+/* The keys that were read from one location. */
+struct candidate {
+    struct sr_buf keys;
+    struct sr_subject_keys_name head;
+};
+
+static void candidate_close(struct candidate *candidate)
 {
+    sr_buf_wipe(&candidate->keys);
+}
+
+static int search_location(struct search search, struct sr_target *location, struct candidate *ret,
+                           struct sr_err *err)
+{
+    search.source.fetched = &ret->head;
     int status = SR_NOT_FOUND;
-    if (search->plan != NULL) {
-        status = fetch_successors(search, location, ret, err);
+    if (search.plan != NULL &&
+        !sr_subject_source_distrusts(&search.source, search.source.current_id)) {
+        status = fetch_successors(&search, location, &ret->keys, err);
     }
-    return is_lost(status) ? fetch_own_or_inherited(search, location, ret, err) : status;
+    return is_lost(status) ? fetch_own_or_inherited(&search, location, &ret->keys, err) : status;
+}
+
+/* Whether @found is preferred to @best. For complete keys this is a total order, so the order of
+ * the locations does not matter. */
+static bool is_preferred(const struct search *search, const struct candidate *found,
+                         const struct candidate *best)
+{
+    /* Log indexes are comparable only within one cluster. */
+    if (found->head.cluster_id == best->head.cluster_id) {
+        return found->head.index > best->head.index;
+    }
+    /* Nothing shows which of two defective sets lacks less, so the operator's order decides. */
+    bool may_be_defective = search->source.may_be_stale || search->source.drops_keyless;
+    return !may_be_defective && found->head.cluster_id == search->needed.cluster_id;
+}
+
+static void replace_candidate(struct candidate *best, struct candidate *found)
+{
+    candidate_close(best);
+    *best = SR_TAKE(*found);
 }
 
 /* Corrects the @status of a search that has passed an unreadable head. That head may be genuine, so
@@ -413,62 +450,90 @@ static int settle_unreadable(const struct search *search, int status, struct sr_
     return needs_consent ? reject_as_stale(ret, cause.text, err) : SR_OK;
 }
 
-/* Reads @peer, and keeps the newer keys in @ret and @head. @status is the result so far. The
- * operator has named the peer, and it may have later erasures, so an outage there counts even if
- * other keys were found. Missing or corrupt keys there do not. */
-static int search_peer(struct search search, struct sr_target *peer, int status,
-                       struct sr_subject_keys_name *head, struct sr_buf *ret, struct sr_err *err)
+/* Reads @peer, and keeps the preferred keys in @best. @status is the result so far. The operator
+ * has named the peer, and it may have later erasures, so an outage there counts even if other keys
+ * were found. Missing or corrupt keys there do not. */
+static int search_peer(const struct search *search, struct sr_target *peer, int status,
+                       struct candidate *best, struct sr_err *err)
 {
-    SR_AUTO(sr_buf_wipe) struct sr_buf keys = {0};
-    struct sr_subject_keys_name found = {0};
+    SR_AUTO(candidate_close) struct candidate found = {0};
     struct sr_err cause = {0};
-    search.source.fetched = &found;
-    int got = search_location(&search, peer, &keys, &cause);
+    int got = search_location(*search, peer, &found, &cause);
     if (got != SR_OK) {
         return is_lost(got) ? status : sr_err_set(err, got, "%s", cause.text);
     }
-    /* Log indexes are comparable only within one cluster. */
-    if (status != SR_OK || (found.cluster_id == head->cluster_id && found.index > head->index)) {
-        sr_buf_wipe(ret);
-        *ret = SR_TAKE(keys);
-        *head = found;
+    if (status != SR_OK || is_preferred(search, &found, best)) {
+        replace_candidate(best, &found);
     }
     return SR_OK;
 }
 
-/* The keys count as lost only if they are lost at every location. */
-static int search_locations(const struct search *given, struct sr_buf *ret, struct sr_err *err)
+/* Takes the keys of the first fallback that has any, after the other locations have failed with
+ * @status. */
+static int search_fallbacks(const struct search *search, int status, struct candidate *ret,
+                            struct sr_err *err)
 {
-    struct sr_subject_keys_name unused = {0};
-    struct sr_err unreadable = {0};
-    struct search search = *given;
-    search.unreadable = &unreadable;
-    struct sr_subject_source *source = &search.source;
-    /* search_peer compares heads, so the name is needed even if the caller does not request it. */
-    source->fetched = source->fetched != NULL ? source->fetched : &unused;
-    int status =
-        search_location(&search, source->target != NULL ? source->target : search.target, ret, err);
-    for (size_t i = 0; (status == SR_OK || is_lost(status)) && i < source->peers.count; i++) {
-        status = search_peer(search, source->peers.list[i], status, source->fetched, ret, err);
-    }
-    bool is_found = status == SR_OK;
-    status = settle_unreadable(&search, status, ret, err);
-    /* The fallbacks come from the configuration and the policies, and not from the operator. They
-     * are read only after a failure, so one that was lost with its region does not fail a
-     * restore. */
-    for (size_t i = 0; !is_found && i < source->fallbacks.count; i++) {
+    const struct sr_targets *fallbacks = &search->source.fallbacks;
+    for (size_t i = 0; i < fallbacks->count; i++) {
         struct sr_err cause = {0};
-        int got = search_location(&search, source->fallbacks.list[i], ret, &cause);
+        int got = search_location(*search, fallbacks->list[i], ret, &cause);
         if (got == SR_OK) {
-            return settle_unreadable(&search, got, ret, err);
+            return settle_unreadable(search, got, &ret->keys, err);
         }
-        got = settle_unreadable(&search, got, ret, &cause);
+        got = settle_unreadable(search, got, &ret->keys, &cause);
         /* This location may still have the keys, so they must not be reported as lost. */
         if (is_lost(status) && !is_lost(got)) {
             status = sr_err_set(err, got, "%s", cause.text);
         }
     }
     return status;
+}
+
+/* Replaces the current cluster's keys in @best if a fallback has own keys that are preferred.
+ * Errors are ignored: @best is usable, and the restore reports any records that it lacks. */
+static void search_fallbacks_for_own(struct search search, struct candidate *best)
+{
+    search.plan = NULL;
+    search.source.current_id = 0; /* or its keys would be downloaded again from each location */
+    for (size_t i = 0; i < search.source.fallbacks.count; i++) {
+        SR_AUTO(candidate_close) struct candidate found = {0};
+        struct sr_err ignored = {0};
+        int got = search_location(search, search.source.fallbacks.list[i], &found, &ignored);
+        if (settle_unreadable(&search, got, &found.keys, &ignored) == SR_OK &&
+            is_preferred(&search, &found, best)) {
+            replace_candidate(best, &found);
+        }
+    }
+}
+
+/* The keys count as lost only if they are lost at every location. */
+static int search_locations(const struct search *given, struct sr_buf *ret, struct sr_err *err)
+{
+    SR_AUTO(candidate_close) struct candidate best = {0};
+    struct sr_err unreadable = {0};
+    struct search search = *given;
+    search.unreadable = &unreadable;
+    const struct sr_subject_source *source = &search.source;
+    int status = search_location(search, source->target != NULL ? source->target : search.target,
+                                 &best, err);
+    for (size_t i = 0; (status == SR_OK || is_lost(status)) && i < source->peers.count; i++) {
+        status = search_peer(&search, source->peers.list[i], status, &best, err);
+    }
+    bool is_found = status == SR_OK;
+    status = settle_unreadable(&search, status, &best.keys, err);
+    /* The fallbacks come from the configuration and the policies, and not from the operator. So an
+     * error there never replaces keys that were found, and one that was lost with its region does
+     * not fail a restore. */
+    SR_TRY(is_found ? status : search_fallbacks(&search, status, &best, err));
+    if (best.head.cluster_id != search.needed.cluster_id) {
+        search_fallbacks_for_own(search, &best);
+    }
+    if (source->fetched != NULL) {
+        *source->fetched = best.head;
+    }
+    sr_buf_wipe(ret);
+    *ret = SR_TAKE(best.keys);
+    return SR_OK;
 }
 
 int sr_subject_keys_fetch(const struct sr_subject_source *source, struct sr_target *target,
@@ -520,13 +585,11 @@ static int search_incomplete(struct search search, const struct sr_subject_sourc
                : sr_err_set(err, corruption->cause.status, "%s", corruption->cause.text);
 }
 
-int sr_subject_keys_for(const struct sr_plan *plan, const struct sr_subject_source *source,
-                        struct sr_target *target, struct sr_archive_keyring keyring,
-                        struct sr_buf *ret, struct sr_err *err)
+/* All manifests count, even those after the restored point, because erasures never roll back. The
+ * result has the epoch 0 if no manifest names any keys, because the cluster had no subjects. */
+static struct sr_subject_keys_name needed_by(const struct sr_plan *plan)
 {
     struct sr_subject_keys_name needed = {0};
-    /* All manifests count, even those after the restored point, because erasures never roll
-     * back. */
     sr_subject_keys_require(&needed, plan->newest_keys);
     for (size_t i = 0; i < plan->full_count; i++) {
         sr_subject_keys_require(&needed, plan->full[i]->body->subject_keys);
@@ -534,7 +597,14 @@ int sr_subject_keys_for(const struct sr_plan *plan, const struct sr_subject_sour
     for (size_t i = 0; i < plan->incremental_count; i++) {
         sr_subject_keys_require(&needed, plan->incrementals[i]->body->subject_keys);
     }
-    /* No manifest names any keys, so the cluster had no subjects. */
+    return needed;
+}
+
+int sr_subject_keys_for(const struct sr_plan *plan, const struct sr_subject_source *source,
+                        struct sr_target *target, struct sr_archive_keyring keyring,
+                        struct sr_buf *ret, struct sr_err *err)
+{
+    struct sr_subject_keys_name needed = needed_by(plan);
     if (needed.point.epoch == 0) {
         return SR_OK;
     }
@@ -558,7 +628,57 @@ int sr_subject_keys_for(const struct sr_plan *plan, const struct sr_subject_sour
     return SR_OK;
 }
 
-/* The search ignores this list, because such keys still decrypt the records. But a compromised
+/* ---- The keys of later clusters ---- */
+
+/* Keeps the newer keys in @best. Only an outage is an error: a cluster need not have stored keys at
+ * every location, and an attacker's object must not stop a restore. */
+static int search_later(const struct search *search, struct sr_target *location,
+                        struct candidate *best, struct sr_err *err)
+{
+    SR_AUTO(candidate_close) struct candidate found = {0};
+    struct sr_err cause = {0};
+    int got = search_location(*search, location, &found, &cause);
+    if (got == SR_OK && found.head.index > best->head.index) {
+        replace_candidate(best, &found);
+    }
+    return sr_target_is_outage(got) ? sr_err_set(err, got, "%s", cause.text) : SR_OK;
+}
+
+int sr_subject_keys_of_later(const struct sr_plan *plan, const struct sr_subject_source *source,
+                             struct sr_target *target, struct sr_archive_keyring keyring,
+                             const struct sr_later_signer *signer, struct sr_later_keys *ret,
+                             struct sr_err *err)
+{
+    SR_AUTO(candidate_close) struct candidate best = {0};
+    struct sr_err ignored = {0};
+    /* Even old or incomplete keys show erasures. */
+    struct search search = {
+        .source = {.keys = source->keys, .may_be_stale = true, .drops_keyless = true},
+        .needed = needed_by(plan),
+        .fingerprint = signer->fingerprint,
+        .keyring = keyring,
+        .unreadable = &ignored};
+    if (search.needed.point.epoch == 0) {
+        return SR_OK;
+    }
+    search.needed.cluster_id = signer->start.cluster_id;
+    SR_TRY(search_later(&search, source->target != NULL ? source->target : target, &best, err));
+    for (size_t i = 0; i < source->peers.count; i++) {
+        SR_TRY(search_later(&search, source->peers.list[i], &best, err));
+    }
+    for (size_t i = 0; i < source->fallbacks.count; i++) {
+        (void)search_later(&search, source->fallbacks.list[i], &best, &ignored);
+    }
+    /* The backups then have the real rows, and leave nothing ambiguous. */
+    if (best.head.index <= signer->rows_index) {
+        return SR_OK;
+    }
+    *ret = (struct sr_later_keys){.stamp = signer->start, .keys = SR_TAKE(best.keys)};
+    ret->stamp.index = best.head.index;
+    return SR_OK;
+}
+
+/* The search does not reject such keys, because they still decrypt the records. But a compromised
  * member may have forged what they show about erasures, so the caller checks it afterward. */
 bool sr_subject_source_distrusts(const struct sr_subject_source *source, uint64_t cluster_id)
 {

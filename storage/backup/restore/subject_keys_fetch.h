@@ -16,6 +16,7 @@
 
 #include "storage/backup/restore/plan.h"
 #include "storage/backup/subject_keys.h"
+#include "storage/state/takeover/later_keys.h"
 
 /* Private recovery keys, which are borrowed. */
 struct sr_recovery_keys {
@@ -32,18 +33,30 @@ struct sr_subject_keys_corruption {
     struct sr_err cause; /* why the complete keys could not be used */
 };
 
+/* A cluster that has taken over after the restored one, and a key that may sign for it. */
+struct sr_later_signer {
+    struct sr_control_stamp start; /* its generation, with the index 0 */
+    char fingerprint[SR_FINGERPRINT_CHARS + 1];
+    uint64_t rows_index; /* the log index up to which its backups were read; 0: they were not */
+};
+
+struct sr_later_signers {
+    struct sr_later_signer *list;
+    size_t count;
+};
+
 /* Where the keys come from. All is borrowed. */
 struct sr_subject_source {
     /* NULL: the target of the backups. The keys can have their own location, because they must be
      * deletable even if the backups are locked. */
     struct sr_target *target;
-    /* Further locations that the operator has named. Their keys are used if they are newer ones of
-     * the same cluster, or if none were found before. An outage there counts as a failure even if
-     * other keys were found. */
+    /* Further locations that the operator has named. The best keys of all named locations are
+     * used, in whichever order those are given. An outage there counts as a failure even if other
+     * keys were found. */
     struct sr_targets peers;
     /* The locations that a takeover has found in the configuration and the policies. They are read
-     * only after a failure at those above, so that keys do not count as lost while a copy
-     * remains. */
+     * only if those above have failed, or have only keys that may lack subjects, so that keys do
+     * not count as lost while a copy remains. */
     struct sr_targets fallbacks;
     /* Tried if the key of the backups does not decrypt the head, which can be newer than they
      * are. */
@@ -62,6 +75,8 @@ struct sr_subject_source {
      * NULL: there was none. That key does not succeed the signer of the backups, so its heads would
      * otherwise be rejected. */
     const char *current_signer;
+    /* The trusted clusters after the restored one, whose keys may show further erasures. */
+    struct sr_later_signers later;
     const uint64_t *distrusted; /* clusters whose keys may be wrong about who is hidden */
     size_t distrusted_count;
     bool may_be_stale; /* older keys are better than none */
@@ -74,8 +89,9 @@ struct sr_subject_source {
     struct sr_subject_keys_corruption *corruption; /* set by sr_subject_keys_for; optional */
 };
 
-/* Whether @source lists the cluster @cluster_id as distrusted. The fetch ignores that list, so the
- * caller must call this before it relies on what the keys show about erasures. */
+/* Whether @source lists the cluster @cluster_id as distrusted. The fetch still returns such keys if
+ * it finds no others, so the caller must call this before it relies on what they show about
+ * erasures. */
 bool sr_subject_source_distrusts(const struct sr_subject_source *source, uint64_t cluster_id);
 /* Advances @needed, initially zeroed, to the object @named in a manifest, if that has a later
  * epoch. An empty or malformed name is ignored. */
@@ -97,5 +113,13 @@ int sr_subject_keys_fetch(const struct sr_subject_source *source, struct sr_targ
 int sr_subject_keys_for(const struct sr_plan *plan, const struct sr_subject_source *source,
                         struct sr_target *target, struct sr_archive_keyring keyring,
                         struct sr_buf *ret, struct sr_err *err);
+/* Gets the newest keys that @signer has stored at any location of @source, as evidence of its
+ * erasures. They may lack pages. The zeroed @ret keeps empty keys if there are none, or if they are
+ * no later than the backups that were read. It fails only for an outage at a location that the
+ * operator has named. */
+int sr_subject_keys_of_later(const struct sr_plan *plan, const struct sr_subject_source *source,
+                             struct sr_target *target, struct sr_archive_keyring keyring,
+                             const struct sr_later_signer *signer, struct sr_later_keys *ret,
+                             struct sr_err *err);
 
 #endif

@@ -22,6 +22,7 @@
 #include <pthread.h>
 #include <stdatomic.h>
 
+#include "storage/backup/restore/subject_keys_fetch.h"
 #include "storage/backup/takeover/cluster_read.h"
 #include "storage/backup/takeover/trust.h"
 #include "storage/mvcc/control/rows.h"
@@ -221,6 +222,12 @@ bool sr_takeover_reader_trusts(const struct sr_takeover_reader *reader,
 /* After the run: returns the highest later cluster whose backups were read and trusted, or NULL. */
 const struct sr_reader_item *
 sr_takeover_reader_last_trusted(const struct sr_takeover_reader *reader);
+/* After the run: returns the later clusters whose rows would count, once for each key that may sign
+ * for one. That includes those without any backups. @other is an announcement from a location
+ * that is none of the reader's targets, and may be empty. The parent's key and policy must still
+ * exist. The caller frees the list with sr_free. */
+struct sr_later_signers sr_takeover_reader_list_signers(const struct sr_takeover_reader *reader,
+                                                        const struct sr_announcement *other);
 
 /* ---- reader_results.c; these do no I/O at a target ---- */
 

@@ -19,6 +19,7 @@
 
 #include <string.h>
 
+#include "base/alloc.h"
 #include "storage/state/control/values.h"
 
 /* Returns a stamp below those of all rows that the cluster of @generation has changed. */
@@ -215,12 +216,12 @@ void sr_reader_reject_retired(struct sr_takeover_reader *reader)
     }
 }
 
-bool sr_takeover_reader_trusts(const struct sr_takeover_reader *reader,
-                               const Strongroom__SignedGeneration *restored)
+/* Whether the takeover with @signatures counts. @is_signed: a known key has made one of them. */
+static bool trusts(const struct sr_takeover_reader *reader, struct sr_trust_signatures signatures,
+                   bool is_signed)
 {
     /* It has no backups that a cluster could have inherited. */
-    const struct sr_reader_item announced = {.signatures =
-                                                 sr_trust_signatures_of(&reader->trust, restored)};
+    const struct sr_reader_item announced = {.signatures = signatures};
     const struct sr_reader_item *objector = NULL;
     bool is_accepted = false;
     for (const struct sr_reader_item *item = reader->items; item != NULL; item = item->next) {
@@ -231,9 +232,93 @@ bool sr_takeover_reader_trusts(const struct sr_takeover_reader *reader,
             is_accepted |= item->has_content;
         }
     }
-    return is_accepted || (sr_trust_is_signed(&reader->trust, reader->parent.policy, restored) &&
-                           !has_earlier_objection(reader, &announced, &objector) &&
+    return is_accepted || (is_signed && !has_earlier_objection(reader, &announced, &objector) &&
                            find_later_objector(reader, &announced) == NULL);
+}
+
+bool sr_takeover_reader_trusts(const struct sr_takeover_reader *reader,
+                               const Strongroom__SignedGeneration *restored)
+{
+    return trusts(reader, sr_trust_signatures_of(&reader->trust, restored),
+                  sr_trust_is_signed(&reader->trust, reader->parent.policy, restored));
+}
+
+/* Adds @key, which may be NULL, for the cluster of @generation. Several targets can show that. */
+static void add_signer(struct sr_later_signers *signers, const Strongroom__Generation *generation,
+                       const uint8_t *key)
+{
+    struct sr_later_signer added = {.start = start_of(generation)};
+    if (key == NULL) {
+        return;
+    }
+    sr_fingerprint(key, added.fingerprint);
+    for (size_t i = 0; i < signers->count; i++) {
+        if (sr_control_stamp_compare(signers->list[i].start, added.start) == 0 &&
+            strcmp(signers->list[i].fingerprint, added.fingerprint) == 0) {
+            return;
+        }
+    }
+    signers->list = sr_realloc(signers->list, (signers->count + 1) * sizeof(added));
+    signers->list[signers->count++] = added;
+}
+
+/* Applies the rules for the reader's own clusters to one that it has not seen. */
+static void add_announced(struct sr_later_signers *signers, const struct sr_takeover_reader *reader,
+                          const struct sr_announcement *announcement)
+{
+    const Strongroom__Generation *parent = &reader->parent.generation;
+    const Strongroom__Generation *generation = announcement->body->generation;
+    const Strongroom__SignedGeneration *restored = announcement->body->lineage->restored;
+    if (generation->store_id != parent->store_id || !sr_generation_is_higher(generation, parent) ||
+        sr_trust_excludes(&reader->trust, generation->cluster_id)) {
+        return;
+    }
+    if (!sr_trust_excludes(&reader->trust, parent->cluster_id)) {
+        add_signer(signers, generation, reader->parent.signing_key);
+    }
+    if (restored != NULL && sr_generation_is_higher(restored->generation, parent) &&
+        sr_takeover_reader_trusts(reader, restored)) {
+        add_signer(signers, generation,
+                   sr_trust_announced_signer(&reader->trust, reader->parent.policy, announcement));
+    }
+}
+
+/* Returns the log index up to which the reader has all rows of @cluster_id, or 0. */
+static uint64_t read_index_of(const struct sr_takeover_reader *reader, uint64_t cluster_id)
+{
+    uint64_t index = 0;
+    for (const struct sr_reader_item *item = reader->items; item != NULL; item = item->next) {
+        const struct sr_fetched_backups *fetched = &item->read.fetched;
+        if (item->read.source.cluster_id == cluster_id && fetched->digest_count > 0 &&
+            fetched->index > index) {
+            index = fetched->index;
+        }
+    }
+    return index;
+}
+
+struct sr_later_signers sr_takeover_reader_list_signers(const struct sr_takeover_reader *reader,
+                                                        const struct sr_announcement *other)
+{
+    struct sr_later_signers signers = {0};
+    if (other->body != NULL) {
+        add_announced(&signers, reader, other);
+    }
+    for (const struct sr_reader_item *item = reader->items; item != NULL; item = item->next) {
+        if (item->is_of_parent || item->read.is_distrusted) {
+            continue;
+        }
+        /* A promoted cluster continues the parent's signer. A restored one has its own, and an item
+         * has that only if a known key has signed its takeover. */
+        add_signer(&signers, &item->generation, item->read.source.signers[0]);
+        if (item->signatures.count > 0 && trusts(reader, item->signatures, true)) {
+            add_signer(&signers, &item->generation, item->read.source.signers[1]);
+        }
+    }
+    for (size_t i = 0; i < signers.count; i++) {
+        signers.list[i].rows_index = read_index_of(reader, signers.list[i].start.cluster_id);
+    }
+    return signers;
 }
 
 const struct sr_reader_item *

@@ -37,53 +37,45 @@ struct comparison {
     size_t unflushed; /* rows */
 };
 
-/* Returns the row of @kind for the subject @subject_id, or a tombstone with the lowest stamp. A
- * missing row then needs no case of its own. A row's ID is its kind, followed by the subject's
- * ID. */
-static struct sr_control_row find_row(const struct comparison *comparison,
-                                      Strongroom__ControlValue__KindCase kind,
-                                      const uint8_t subject_id[SR_SUBJECT_ID_BYTES])
+struct sr_control_row sr_control_row_or_absent(const struct sr_control_index *rows,
+                                               Strongroom__ControlValue__KindCase kind,
+                                               const uint8_t subject_id[SR_SUBJECT_ID_BYTES])
 {
     struct sr_control_row absent = {.id = {(uint8_t)kind}};
     memcpy(absent.id + 1, subject_id, SR_SUBJECT_ID_BYTES);
-    const struct sr_control_row *row = sr_control_index_find(&comparison->rows, absent.id);
+    const struct sr_control_row *row = sr_control_index_find(rows, absent.id);
     return row != NULL ? *row : absent;
 }
 
-/* Replaces @old by @value, or by a tombstone if that is NULL. The change followed the stamp @after.
- * The row has no time, so the original wins even if it has the same stamp. */
+/* Replaces @old by the packed @value, or by a tombstone if that is empty. The change followed the
+ * stamp @after. The row has no time, so the original wins even if it has the same stamp. */
 static void replace_row(struct comparison *comparison, const struct sr_control_row *old,
-                        struct sr_control_stamp after, const Strongroom__ControlValue *value)
+                        struct sr_control_stamp after, struct sr_bytes value)
 {
-    SR_AUTO(sr_buf_wipe) struct sr_buf packed = {0};
     /* The revision is no part of the stamp. It selects the rows of an incremental backup, so it
      * must be one of this store. */
-    struct sr_control_row row = {.stamp = after, .revision = comparison->store->apply.revision};
+    struct sr_control_row row = {
+        .stamp = after, .revision = comparison->store->apply.revision, .value = value};
     memcpy(row.id, old->id, sizeof(row.id));
     row.stamp.index++;
-    if (value != NULL) {
-        row.value = sr_message_append(&packed, &value->base);
-    }
     sr_control_put(comparison->store, &row);
     comparison->unflushed++;
 }
 
-/* Replaces the subject's row @old by the request @hidden. The row names the subject's pattern,
- * because a takeover may have to add that. */
-static void add_request(struct comparison *comparison, const struct sr_control_row *old,
-                        const struct sr_hidden_subject *hidden)
+struct sr_bytes sr_control_pack_request(const Strongroom__ErasureState *state,
+                                        const struct sr_hidden_subject *hidden, struct sr_buf *out)
 {
     Strongroom__HiddenSubject request = sr_control_request_of(hidden);
     Strongroom__ControlHidden row = STRONGROOM__CONTROL_HIDDEN__INIT;
     Strongroom__ControlValue value = SR_CONTROL_VALUE(HIDDEN, hidden, &row);
     row.request = &request;
-    for (size_t i = 0; i < comparison->state->n_patterns; i++) {
-        char *pattern = comparison->state->patterns[i]->text;
+    for (size_t i = 0; i < state->n_patterns; i++) {
+        char *pattern = state->patterns[i]->text;
         if (sr_subject_size(pattern, hidden->prefix) == hidden->prefix.size) {
             row.pattern = pattern;
         }
     }
-    replace_row(comparison, old, old->stamp, &value);
+    return sr_message_append(out, &value.base);
 }
 
 /* The keys have only the subject's ID, so its pattern is known only from a @request. Otherwise the
@@ -110,7 +102,8 @@ static int add_erasure(struct comparison *comparison, const struct sr_control_ro
         row.keys_cluster_id = comparison->keys.cluster_id;
         row.keys_index = comparison->keys.index;
     }
-    replace_row(comparison, old, after, &value);
+    SR_AUTO(sr_buf_wipe) struct sr_buf packed = {0};
+    replace_row(comparison, old, after, sr_message_append(&packed, &value.base));
     return SR_OK;
 }
 
@@ -120,17 +113,21 @@ static int compare_subject(struct comparison *comparison, uint32_t number, struc
     struct sr_subject_info info = sr_subjects_row_info(table, number);
     uint8_t id[SR_SUBJECT_ID_BYTES];
     sr_subjects_row_id(table, number, id);
-    struct sr_control_row request = find_row(comparison, SR_CONTROL_KIND(HIDDEN), id);
-    struct sr_control_row erasure = find_row(comparison, SR_CONTROL_KIND(ERASURE), id);
+    struct sr_control_row request =
+        sr_control_row_or_absent(&comparison->rows, SR_CONTROL_KIND(HIDDEN), id);
+    struct sr_control_row erasure =
+        sr_control_row_or_absent(&comparison->rows, SR_CONTROL_KIND(ERASURE), id);
     /* The request was either canceled or carried out. Both leave a tombstone, a row without a
      * value. */
     bool is_request_over = request.value.size > 0 && !info.is_hidden;
     if (info.is_hidden && request.value.size == 0) {
         const struct sr_hidden_subject *hidden = sr_subjects_row_hidden(table, number);
-        add_request(comparison, &request, hidden);
+        SR_AUTO(sr_buf_wipe) struct sr_buf packed = {0};
+        replace_row(comparison, &request, request.stamp,
+                    sr_control_pack_request(comparison->state, hidden, &packed));
         sr_hidden_subject_unref(hidden);
     } else if (is_request_over) {
-        replace_row(comparison, &request, request.stamp, NULL);
+        replace_row(comparison, &request, request.stamp, (struct sr_bytes){0});
     }
     /* The row of an earlier erasure does not cover the records of a person who had returned. A
      * request that is gone without leaving a key shows such a second erasure, because a

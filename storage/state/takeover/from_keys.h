@@ -15,6 +15,9 @@
 #ifndef SR_STORAGE_STATE_TAKEOVER_FROM_KEYS_H
 #define SR_STORAGE_STATE_TAKEOVER_FROM_KEYS_H
 
+#include "proto/control.pb-c.h"
+#include "storage/erasure/subject_table.h"
+#include "storage/mvcc/control/rows.h"
 #include "storage/mvcc/store.h"
 #include "storage/state/takeover/install.h"
 
@@ -26,5 +29,15 @@
  * Blocks. Returns the store's errors, or SR_CORRUPT or SR_FORMAT if one of its rows is invalid.
  * Only some rows may then be added, so discard the store. */
 int sr_control_add_from_keys(struct sr_store *store, struct sr_keys_point keys, struct sr_err *err);
+
+/* Returns the row of @kind for the subject @subject_id, which borrows from @rows, or a tombstone
+ * with the lowest stamp. A missing row then needs no case of its own. */
+struct sr_control_row sr_control_row_or_absent(const struct sr_control_index *rows,
+                                               Strongroom__ControlValue__KindCase kind,
+                                               const uint8_t subject_id[SR_SUBJECT_ID_BYTES]);
+/* Appends the value of the row for the request @hidden to @out, and returns it. The value names the
+ * subject's pattern in @state, because a takeover may have to add that. */
+struct sr_bytes sr_control_pack_request(const Strongroom__ErasureState *state,
+                                        const struct sr_hidden_subject *hidden, struct sr_buf *out);
 
 #endif

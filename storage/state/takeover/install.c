@@ -32,6 +32,7 @@
 #include "storage/state/index/build.h"
 #include "storage/state/policy/policy_state.h"
 #include "storage/state/takeover/install_internal.h"
+#include "storage/state/takeover/later_keys.h"
 
 /* Bounds the changes in memory in a restore or a recovery, whose store has no flush thread. A
  * promotion skips these flushes, because it must apply its log entry as a whole. */
@@ -228,6 +229,19 @@ int sr_control_install_override_keys(struct sr_control_install *install, struct 
         sr_buf_wipe(&install->own_list); /* an empty list can have memory too */
         install->own_list = SR_TAKE(list);
     }
+    sr_control_merge(&install->newer_list);
+    sr_control_install_index(install);
+    return SR_OK;
+}
+
+int sr_control_install_select_later_keys(struct sr_control_install *install, struct sr_store *store,
+                                         const struct sr_later_keys *later, struct sr_err *err)
+{
+    SR_AUTO(sr_buf_wipe) struct sr_buf rows = {0};
+    struct sr_known_rows known = {.merged = &install->merged, .newer = &install->newer};
+    SR_TRY(sr_later_keys_select(store, known, later, &rows, &install->undecided_erasures, err));
+    drop_indexes(install);
+    sr_buf_append(&install->newer_list, rows.data, rows.size);
     sr_control_merge(&install->newer_list);
     sr_control_install_index(install);
     return SR_OK;
@@ -614,6 +628,7 @@ static struct sr_control_installed count_rows(const struct sr_control_install *i
                 .count,
         .erasures = newer_rows(install, SR_CONTROL_KIND(HIDDEN), SR_CONTROL_KIND(ERASURE)).count,
         .held_erasures = install->held_erasures,
+        .undecided_erasures = install->undecided_erasures,
         .conflicting_erasures = install->conflicting_erasures,
         .purges = newer_rows(install, SR_CONTROL_KIND(PURGE), SR_CONTROL_KIND(PURGE)).count,
         .held_purges = install->held_purges,

@@ -53,6 +53,9 @@ struct sr_control_installed {
     uint64_t held_erasures;
     /* Those that were not, because the store cannot have their subject pattern beside its own. */
     uint64_t conflicting_erasures;
+    /* Those that were not, because only later keys show them, and are ambiguous (later_keys.h). An
+     * erasure counts for each cluster that shows it. */
+    uint64_t undecided_erasures;
     uint64_t purges;
     uint64_t held_purges;                    /* those that a legal hold has prevented */
     uint64_t dates;                          /* retain-until dates that were set or removed */
@@ -108,6 +111,11 @@ int sr_control_install_select_purges(struct sr_control_install *install, struct 
  * installs the selected rows. Fails as sr_control_read. */
 int sr_control_install_override_keys(struct sr_control_install *install, struct sr_store *store,
                                      struct sr_keys_doubts doubts, struct sr_err *err);
+/* After that, and before step 3: also selects the erasures and the requests that only the @later
+ * keys show. Fails as sr_later_keys_select. */
+struct sr_later_keys;
+int sr_control_install_select_later_keys(struct sr_control_install *install, struct sr_store *store,
+                                         const struct sr_later_keys *later, struct sr_err *err);
 /* Steps 2 and 3. They take the store again, because a restore reopens it, and they flush it. Step 3
  * is needed even if no row was selected, because the records, the rows, and the subject keys of a
  * restore are from different points. SR_LIMIT: the sources cannot be combined, because the merged

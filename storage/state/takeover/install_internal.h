@@ -46,7 +46,8 @@ struct sr_control_install {
     uint64_t held_erasures;
     uint64_t conflicting_erasures;
     uint64_t held_purges;
-    uint64_t unreadable_dates; /* newer retain-until dates whose key this store lacks */
+    uint64_t undecided_erasures; /* as in struct sr_control_installed */
+    uint64_t unreadable_dates;   /* newer retain-until dates whose key this store lacks */
     /* The erasures that another cluster's subject keys already have, of people who have returned.
      */
     struct sr_buf returned_list;

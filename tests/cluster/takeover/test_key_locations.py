@@ -1,0 +1,322 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Tests the choice between the subject keys at different locations (decision 0521)."""
+
+import itertools
+import json
+import shutil
+
+import pytest
+
+from harness import messages
+from harness.backup.site import Site
+from harness.backup.takeover import accept_losses
+from harness.cluster import wait_for
+from harness.erasure.cluster import PATTERN, cancel_erasure, erase, put, records, send, status
+from harness.failover import lose, promote
+
+
+@pytest.fixture
+def site(tmp_path, request):
+    made = Site(tmp_path, standbys=getattr(request, "param", 0), claim_timeout="1s")
+    for node in made.nodes:
+        node.subjects = [PATTERN]
+    yield made
+    made.close()
+
+
+def heads(location, cluster_id):
+    return list(location.glob(f"subjects/*/{cluster_id}-*.srk"))
+
+
+def sources(*locations):
+    return [word for location in locations for word in ("--from", f"file://{location}")]
+
+
+def people(cluster):
+    return sorted(key.split(b"/")[1] for key in records(cluster.nodes[0]) if key.startswith(b"person/"))
+
+
+def restore(site, *options):
+    """Returns the output of the first run, and the restored cluster. It is not started."""
+    spare = site.spare()
+    first = site.restore_on(spare, *options)
+    done = accept_losses(first, "") if first.returncode != 0 else first
+    assert done.returncode == 0, done.stdout + done.stderr
+    return first.stdout, spare
+
+
+def supersede_at_an_earlier_point(site, keys):
+    """Leaves the keys of the persons 1 to 3 at `keys`. The target gets those of a successor that has never had person 3,
+    and has erased person 2. The copy `before-erasure` has its earlier backups. Returns the ID of the first cluster."""
+    keys.mkdir()
+    site.first.backup["targets"][0]["subject_keys_url"] = f"file://{keys}"
+    site.first.write_config()
+    site.cluster.start()
+    wait_for(site.first.policy_version, "the policy")
+    put(site.first, b"person/1/notes", b"gout")
+    early = put(site.first, b"person/2/notes", b"asthma")
+    site.back_up(site.cluster)
+    put(site.first, b"person/3/notes", b"angina")
+    site.cluster.strongroom("backup", "create")
+    wait_for(
+        lambda: json.loads(site.cluster.strongroom("backup", "list", "--json").stdout)[-1]["test_passed"],
+        "the restore test",
+    )
+    site.first.kill()
+
+    _, new = restore(site, *sources(keys), "--at", str(early))
+    new.start()
+    site.back_up(new)
+    new_id = new.nodes[0].stored_cluster_id()
+    wait_for(lambda: any(site.target.glob(f"generations/*-{new_id}")), "the announcement")
+    new.apply_policy({"backup.targets": [{"name": "far", "url": site.url}]})
+    new.strongroom("backup", "create")
+    site.copy_target("before-erasure")
+    erase(new, "person/2/", "--wait", "0")
+    new.strongroom("backup", "create")
+    wait_for(lambda: heads(site.target, new_id), "the successor's keys at the target")
+    new.nodes[0].kill()
+    return site.first.stored_cluster_id()
+
+
+def test_a_restore_test_does_not_blame_a_backup_for_the_keys_of_a_successor(site):
+    keys = site.path / "keys"
+    old = supersede_at_an_earlier_point(site, keys)
+
+    def results():
+        return {path: path.read_bytes() for path in (site.target / old).glob("restore-tests/*")}
+
+    def run_test(*words):
+        options = "--from", site.url, *words, "--cluster", old, "--recovery-key", site.key, "--work", site.path
+        return site.cluster.strongroom("backup", "test", *options, check=False)
+
+    passed = results()
+    done = run_test()
+    assert done.returncode == 1 and "no result" in done.stderr and "do not decrypt" in done.stderr, done.stderr
+    assert passed and results() == passed
+    done = run_test(*sources(keys))
+    assert done.returncode == 0, done.stderr
+
+
+@pytest.mark.parametrize("is_named", [True, False], ids=["named", "in the policy"])
+def test_a_restore_prefers_the_own_keys_to_those_of_a_restored_successor(site, is_named):
+    keys = site.path / "keys"
+    old = supersede_at_an_earlier_point(site, keys)
+    output, restored = restore(site, "--cluster", old, *(sources(keys) if is_named else ()))
+    assert "have no key" not in output
+    restored.start()
+    assert people(restored) == [b"1", b"3"]  # the old keys must not revive person 2
+
+
+def lose_last_backups(site, old):
+    """Rolls the successor's backups back to before its erasure. Returns its ID."""
+    [new] = [path.parent.name for path in site.target.glob("*/full") if path.parent.name != old]
+    shutil.rmtree(site.target / new)
+    (site.path / "before-erasure" / new).rename(site.target / new)
+    return new
+
+
+@pytest.mark.parametrize("case", ["named", "in the policy", "one location", "no backups"])
+def test_an_erasure_that_only_the_keys_of_a_restored_successor_show_is_repeated(site, case):
+    keys = site.path / "keys"
+    old = supersede_at_an_earlier_point(site, keys)
+    new = lose_last_backups(site, old)
+    if case == "one location":
+        shutil.copytree(keys / "subjects", site.target / "subjects", dirs_exist_ok=True)
+    if case == "no backups":
+        shutil.rmtree(site.target / new)
+    assert rehearsed_people(site, "--cluster", old, *(sources(keys) if case == "named" else ())) == [b"1", b"3"]
+
+
+def test_the_keys_of_a_distrusted_successor_erase_no_one(site):
+    old = supersede_at_an_earlier_point(site, site.path / "keys")
+    new = lose_last_backups(site, old)
+    assert rehearsed_people(site, "--cluster", old, "--distrust", new) == [b"1", b"2", b"3"]
+
+
+def test_a_request_that_only_the_keys_of_a_successor_show_is_repeated_and_can_be_canceled(site):
+    site.first.grace_period_ms = None
+    old = supersede_at_an_earlier_point(site, site.path / "keys")
+    lose_last_backups(site, old)
+    _, restored = restore(site, "--cluster", old)
+    restored.start()
+    assert people(restored) == [b"1", b"3"]
+    cancel_erasure(restored, "person/2/")
+    assert people(restored) == [b"1", b"2", b"3"]
+
+
+def test_the_erasures_in_the_keys_of_both_clusters_are_kept(site):
+    """Each cluster has erased a person after its last surviving backup, and the successor has missed the first erasure."""
+    site.run()
+    for person in b"1", b"2", b"3":
+        put(site.first, b"person/%s/notes" % person, b"gout")
+    old, old_keys = site.first.stored_cluster_id(), site.path / "old-keys"
+    site.cluster.strongroom("backup", "create")
+    before = site.copy_target("before")
+    erase(site.cluster, "person/1/")
+    site.first.kill()
+    shutil.move(site.target / "subjects", old_keys / "subjects")
+    shutil.rmtree(site.target)
+    before.rename(site.target)
+
+    _, new = restore(site)
+    new.start()
+    new.strongroom("backup", "create")
+    site.copy_target("before-erasure")
+    erase(new, "person/2/", "--wait", "0")
+    new.strongroom("backup", "create")
+    new.nodes[0].kill()
+    lose_last_backups(site, old)
+    assert rehearsed_people(site, "--cluster", old, *sources(old_keys)) == [b"3"]
+
+
+@pytest.mark.parametrize("doubt", ["returned", "pattern", "distrust"])
+def test_an_ambiguous_erasure_in_later_keys_is_a_loss(site, doubt):
+    if doubt == "returned":
+        site.first.max_feature_level = 1
+    site.run()
+    put(site.first, b"person/1/notes", b"gout")
+    last = put(site.first, b"staff/1/notes", b"nights")
+    site.cluster.strongroom("backup", "create")
+    site.first.kill()
+    old, old_keys = site.first.stored_cluster_id(), site.path / "old-keys"
+    shutil.copytree(site.target / "subjects", old_keys / "subjects")
+
+    spare = site.spare()
+    spare.nodes[0].max_feature_level = site.first.max_feature_level
+    spare.nodes[0].write_config()
+    new = site.restored(spare=spare)
+    if doubt == "pattern":
+        new.apply_policy({"erasure.subjects": [PATTERN, "staff/*/"]})
+    new.strongroom("backup", "create")
+    site.copy_target("before-erasure")
+    erase(new, "staff/1/" if doubt == "pattern" else "person/1/", "--wait", "0")
+    if doubt == "returned":
+        put(new.nodes[0], b"person/1/notes", b"asthma")
+    new.strongroom("backup", "create")
+    new.nodes[0].kill()
+    lose_last_backups(site, old)
+
+    distrust = ("--distrust", old, "--at", str(last)) if doubt == "distrust" else ()
+    output, restored = restore(site, "--rehearsal", "--cluster", old, *sources(old_keys), *distrust)
+    assert "up to 1 erasures that only the subject keys of a later cluster show are not repeated" in output
+    restored.start()
+    assert records(restored.nodes[0])[b"person/1/notes"] == b"gout"
+
+
+def test_later_keys_are_no_loss_if_the_backups_of_their_cluster_are_complete(site):
+    """At feature level 1, the last cluster's keys show person 1 as erased, who has returned in the restored one."""
+
+    def restore_at_level_1(*options):
+        spare = site.spare()
+        spare.nodes[0].max_feature_level = 1
+        spare.nodes[0].write_config()
+        done = site.restore_on(spare, *options)
+        assert done.returncode == 0 or accept_losses(done, "").returncode == 0
+        spare.start()
+        return spare
+
+    site.first.max_feature_level = 1
+    site.run()
+    put(site.first, b"person/1/notes", b"gout")
+    site.cluster.strongroom("backup", "create")
+    site.first.kill()
+    old_keys = site.path / "old-keys"
+    shutil.copytree(site.target / "subjects", old_keys / "subjects")
+    second = restore_at_level_1()
+    erase(second, "person/1/", "--wait", "0")
+    put(second.nodes[0], b"person/1/notes", b"asthma")
+    second.strongroom("backup", "create")
+    second.nodes[0].kill()
+    third = restore_at_level_1("--cluster", site.first.stored_cluster_id(), *sources(old_keys))
+    third.strongroom("backup", "create")
+    third.nodes[0].kill()
+
+    output, restored = restore(site, "--rehearsal", "--cluster", second.nodes[0].stored_cluster_id())
+    assert "LOSS" not in output
+    restored.start()
+    assert records(restored.nodes[0])[b"person/1/notes"] == b"asthma"
+
+
+def promote_and_erase(site):
+    """The promoted standby erases person 2, and deletes the old keys. Returns the IDs of both clusters, and a copy of the
+    target from before the promotion."""
+    cluster, [standby] = site.cluster, site.cluster.secondary
+    site.run()
+    put(site.first, b"person/1/notes", b"gout")
+    put(site.first, b"person/2/notes", b"asthma")
+    cluster.strongroom("backup", "create")
+    old = site.first.stored_cluster_id()
+    applied = site.first.status().raftIndex
+    wait_for(lambda: standby.status().raftIndex >= applied, "the standby to catch up")
+    lose([site.first])
+    before = site.copy_target("before")
+
+    promote(cluster, "--i-know-they-are-gone")
+    cluster.nodes = [standby]
+    new = f"{standby.status().header.cluster_id:016x}"
+    erase(cluster, "person/2/", "--wait", "0")
+    cluster.strongroom("backup", "create")
+    wait_for(lambda: not heads(site.target, old), "the successor to delete the old keys")
+    standby.kill()
+    return old, new, before
+
+
+def rehearsed_people(site, *options):
+    _, restored = restore(site, "--rehearsal", *options)
+    restored.start()
+    found = people(restored)
+    restored.nodes[0].kill()
+    return found
+
+
+@pytest.mark.parametrize("site", [1], indirect=True)
+def test_old_keys_do_not_undo_an_erasure_that_only_the_keys_of_a_promoted_successor_show(site):
+    _, _, before = promote_and_erase(site)
+    old_keys, new_keys = site.path / "old-keys", site.path / "new-keys"
+    shutil.move(before / "subjects", old_keys / "subjects")
+    for name in "subjects", "generations":
+        shutil.copytree(site.target / name, new_keys / name)
+    shutil.rmtree(site.target)
+    before.rename(site.target)
+    for locations in itertools.permutations((old_keys, new_keys)):
+        assert rehearsed_people(site, *sources(*locations)) == [b"1"], locations
+
+
+@pytest.mark.parametrize("site", [1], indirect=True)
+def test_old_keys_undo_the_erasure_of_a_promoted_successor_only_if_that_is_distrusted(site):
+    old, new, before = promote_and_erase(site)
+    options = "--cluster", old, *sources(before)
+    assert rehearsed_people(site, *options) == [b"1"]
+    assert rehearsed_people(site, *options, "--distrust", new) == [b"1", b"2"]
+
+
+def test_a_restore_test_does_not_blame_an_expired_backup_for_a_swept_key(site):
+    cluster, node = site.cluster, site.first
+    cluster.storage["sweep_min_subjects"] = 1
+    node.backup["retention"] = {"last": 2, "daily": 0, "monthly": 0, "yearly": 0, "incremental_days": 0}
+    site.run()
+    put(node, b"person/1/notes", b"gout")
+    put(node, b"person/2/notes", b"asthma")
+    cluster.strongroom("backup", "create")
+    archive = site.copy_target("archive")
+    send(node, messages.DeleteRangeRequest(key=b"person/2/notes"))
+
+    def is_swept():
+        cluster.etcdctl("compact", str(put(node, b"ward/1", b"")))
+        cluster.strongroom("backup", "create")
+        return status(node).subjects == 1
+
+    wait_for(is_swept, "the sweep")
+    # The key can be derived from the epoch key until an erasure replaces that.
+    put(node, b"person/9/notes", b"angina")
+    erase(cluster, "person/9/")
+    node.kill()
+
+    def run_test(*locations):
+        options = *sources(*locations), "--recovery-key", site.key, "--work", site.path, "--no-upload"
+        return cluster.strongroom("backup", "test", *options, check=False)
+
+    assert run_test(archive).returncode == 0
+    done = run_test(archive, site.target)
+    assert done.returncode == 1 and "no result" in done.stderr and "do not decrypt" in done.stderr, done.stderr
