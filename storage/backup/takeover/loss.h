@@ -159,6 +159,10 @@
       "cluster %016" PRIx64 " is distrusted: its later changes of users, the policy, holds, and"   \
       " erasures are not included",                                                                \
       "review them afterward with `strongroom takeover merge`")                                    \
+    X(DISTRUSTED_INHERITED, false,                                                                 \
+      "cluster %016" PRIx64 " has taken over after a distrusted one, so its backups and subject "  \
+      "keys may pass on forged changes",                                                           \
+      "pass it as another --distrust, unless you know that it has none of them")                   \
     X(DISTRUSTED_ERASURES, false,                                                                  \
       "%" PRIu64 " records are not restored, because the subject keys of the distrusted cluster"   \
       " show them as erased",                                                                      \

@@ -73,6 +73,25 @@ static bool lacks_last_backups(const struct sr_reader_item *item)
     return is_lacking;
 }
 
+/* An honest cluster passes on the forged changes of one from which it has taken over, in its rows
+ * and in its subject keys. Their stamps do not show that, because it may have changed a forged
+ * policy since, or carried out a forged erasure. So any later cluster that has served counts. */
+static bool may_be_heir_of_distrusted(const struct sr_reader_item *item)
+{
+    const struct sr_takeover_reader *reader = item->target->reader;
+    const struct sr_fetched_backups *fetched = &item->read.fetched;
+    if (item->is_of_parent || item->read.is_distrusted ||
+        (fetched->last_full == 0 && fetched->last_incremental == 0)) {
+        return false;
+    }
+    bool is_later = sr_trust_excludes(&reader->trust, reader->parent.generation.cluster_id);
+    for (const struct sr_reader_item *other = reader->items; other != NULL; other = other->next) {
+        is_later |= other->read.is_distrusted &&
+                    sr_generation_is_higher(&item->generation, &other->generation);
+    }
+    return is_later;
+}
+
 static void list_item_loss(const struct sr_reader_item *item, struct sink *sink)
 {
     const char *url = item->target->settings.url;
@@ -89,6 +108,9 @@ static void list_item_loss(const struct sr_reader_item *item, struct sink *sink)
         add(sink, SR_LOSS(UNREADABLE_BACKUPS, failure.text, url, cluster_id));
     } else if (lacks_last_backups(item)) {
         add(sink, SR_LOSS(MISSING_BACKUPS, NULL, url, cluster_id, item->missing.revision));
+    }
+    if (may_be_heir_of_distrusted(item)) {
+        add(sink, SR_LOSS(DISTRUSTED_INHERITED, NULL, cluster_id));
     }
 }
 

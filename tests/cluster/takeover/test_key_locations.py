@@ -204,6 +204,22 @@ def test_an_ambiguous_erasure_in_later_keys_is_a_loss(site, doubt):
     assert records(restored.nodes[0])[b"person/1/notes"] == b"gout"
 
 
+def stop_with_keys_backed_up(site, cluster):
+    """A node can store its keys again just after a backup, so only a stopped one shows that the backup is the later."""
+    [node] = cluster.nodes
+
+    def attempt():
+        cluster.strongroom("backup", "create")
+        index = json.loads(cluster.strongroom("backup", "list", "--json").stdout)[-1]["index"]
+        node.kill()
+        if all(int(head.name.split("-")[2], 16) <= index for head in heads(site.target, node.stored_cluster_id())):
+            return True
+        cluster.start()
+        return False
+
+    wait_for(attempt, "a backup after the last upload of the keys")
+
+
 def test_later_keys_are_no_loss_if_the_backups_of_their_cluster_are_complete(site):
     """At feature level 1, the last cluster's keys show person 1 as erased, who has returned in the restored one."""
 
@@ -229,13 +245,42 @@ def test_later_keys_are_no_loss_if_the_backups_of_their_cluster_are_complete(sit
     second.strongroom("backup", "create")
     second.nodes[0].kill()
     third = restore_at_level_1("--cluster", site.first.stored_cluster_id(), *sources(old_keys))
-    third.strongroom("backup", "create")
-    third.nodes[0].kill()
+    stop_with_keys_backed_up(site, third)
 
     output, restored = restore(site, "--rehearsal", "--cluster", second.nodes[0].stored_cluster_id())
     assert "LOSS" not in output
     restored.start()
     assert records(restored.nodes[0])[b"person/1/notes"] == b"asthma"
+
+
+@pytest.mark.parametrize("forger", ["restored", "successor"])
+def test_a_cluster_that_has_inherited_a_distrusted_erasure_is_a_loss(site, forger):
+    site.run()
+    point = put(site.first, b"person/1/notes", b"gout")
+    site.cluster.strongroom("backup", "create")
+    old, old_keys = site.first.stored_cluster_id(), site.path / "old-keys"
+    shutil.copytree(site.target / "subjects", old_keys / "subjects")
+    compromised = site.cluster
+    if forger == "successor":
+        site.first.kill()
+        compromised = site.restored()
+    put(compromised.nodes[0], b"ward/1", b"")  # so that no later backup has the revision of the point
+    erase(compromised, "person/1/", "--wait", "0")
+    compromised.strongroom("backup", "create")
+    compromised.nodes[0].kill()
+    heir = site.restored()
+    heir.nodes[0].kill()
+    heir_id = heir.nodes[0].stored_cluster_id()
+
+    options = "--cluster", old, "--at", str(point), *sources(old_keys)
+    options += "--distrust", compromised.nodes[0].stored_cluster_id()
+    inherited = f"cluster {heir_id} has taken over after a distrusted one"
+    assert inherited in site.restore_on(site.spare(), *options).stdout
+    output, restored = restore(site, *options, "--distrust", heir_id)
+    assert "after a distrusted one" not in output
+    restored.start()
+    # The restored cluster's own later keys have the forged erasure, and a restore does not use older ones.
+    assert people(restored) == ([b"1"] if forger == "successor" else [])
 
 
 def promote_and_erase(site):

@@ -108,7 +108,8 @@ def test_the_operator_chooses_between_two_successors_that_a_retired_key_has_sign
         assert stopped.returncode == 1 and "--accept" not in stopped.stderr, stopped.stdout + stopped.stderr
         [error] = [line for line in stopped.stderr.splitlines() if "may be forged" in line]
         assert forged in error and genuine.nodes[0].stored_cluster_id() in error and "--distrust" in error
-    done = accept_losses(restore_first_backup(site, new, "--distrust", forged), forged, SERVED_SINCE)
+    possible_heir = ["has taken over after a distrusted one"] if generation == "lower" else []
+    done = accept_losses(restore_first_backup(site, new, "--distrust", forged), forged, SERVED_SINCE, *possible_heir)
     assert done.returncode == 0, done.stdout + done.stderr
     new.start()
     assert users(new) == ["nurse"]
