@@ -30,7 +30,8 @@ add_executable(strongroom
     maintenance/dev_child.c maintenance/dev_node.c maintenance/dev_proxy.c
     offline/access_merge.c offline/check.c offline/disk_rows.c offline/takeover_conflicts.c offline/takeover_patterns.c
     offline/export_lost.c offline/import_etcd.c offline/live_etcd.c offline/permit_bootstrap.c offline/rebuild.c
-    offline/recover.c offline/rotate_key.c offline/takeover.c offline/takeover_clusters.c offline/takeover_control.c offline/takeover_target.c
+    offline/recover.c offline/rotate_key.c offline/takeover.c offline/takeover_clusters.c offline/takeover_control.c
+    offline/takeover_later_keys.c offline/takeover_target.c
     offline/takeover_members.c offline/takeover_revision.c offline/takeover_survey.c offline/takeover_watch.c offline/unseal.c offline/work_dir.c
     offline/restore/build.c offline/restore/command.c offline/restore/download.c offline/restore/losses.c
     offline/restore/plan.c offline/restore/takeover.c

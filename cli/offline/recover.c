@@ -189,6 +189,16 @@ static int plan_members(struct recover *recover, const struct sr_recovery_source
                                  &recover->err);
 }
 
+static int merge_later_keys(struct recover *recover, const struct takeover_parent *parent)
+{
+    uint64_t undecided = 0;
+    SR_TRY(takeover_merge_later_keys(&recover->takeover, parent, &undecided, &recover->err));
+    if (undecided > 0) {
+        losses_list(&recover->takeover.losses, SR_LOSS(UNREPEATED_ERASURES, NULL, undecided));
+    }
+    return SR_OK;
+}
+
 static int survey_and_plan(struct recover *recover, const struct sr_recovery_source *best,
                            const struct takeover_parent *parent)
 {
@@ -201,6 +211,7 @@ static int survey_and_plan(struct recover *recover, const struct sr_recovery_sou
     SR_TRY(
         takeover_survey(takeover, recover->config, &recover->destination, parent, &recover->err));
     SR_TRY(plan_members(recover, best, parent));
+    SR_TRY(merge_later_keys(recover, parent));
     /* A cluster without backup targets stores no heartbeats, so its members are also checked
      * directly. */
     sr_recover_detect_live_members(recover->config, recover->sources, recover->opened,
@@ -249,7 +260,8 @@ static int plan_takeover(struct recover *recover, const struct sr_recovery_sourc
      * --takeover-key does. */
     SR_TRY(takeover_read_options(takeover, recover->ctx, NULL, &recover->err));
     if (recover->rehearsal_ms != 0) {
-        return takeover_rehearse(takeover, recover->config, &parent, &recover->err);
+        SR_TRY(takeover_rehearse(takeover, recover->config, &parent, &recover->err));
+        return merge_later_keys(recover, &parent);
     }
     /* The new cluster has the contents of the backups that this disk has recorded. It also lacks
      * whatever the parent's own takeover has missed, which may be a legal hold, so that flag is

@@ -187,6 +187,14 @@ int takeover_read_policy_stamp(struct sr_store *store, struct sr_control_stamp *
 /* Prints what the new cluster has gotten from those rows. */
 void takeover_print_merged(const struct sr_control_installed *merged);
 
+/* ---- takeover_later_keys.c ---- */
+
+/* For a recovery, after step 2 and before step 3: adds the erasures and the requests that only the
+ * subject keys at the targets show to reader.rows. @ret_undecided gets the number of ambiguous
+ * ones, which are not added. Fails as sr_control_read, or with SR_CORRUPT for malformed keys. */
+int takeover_merge_later_keys(struct takeover *takeover, const struct takeover_parent *parent,
+                              uint64_t *ret_undecided, struct sr_err *err);
+
 /* ---- takeover_revision.c ---- */
 
 /* Raises *@highest to @revision, which may be forged, unless that is implausibly high. */

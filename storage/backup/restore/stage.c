@@ -251,7 +251,7 @@ struct later_keys {
 static void later_keys_close(struct later_keys *later)
 {
     for (size_t i = 0; i < later->count; i++) {
-        sr_buf_wipe(&later->list[i].keys);
+        sr_later_keys_close(&later->list[i]);
     }
     sr_free(later->list);
 }
@@ -266,11 +266,14 @@ static int fetch_later_keys(const struct sr_stage *stage, struct later_keys *ret
     const struct sr_manifest *newest = plan->newest != NULL ? plan->newest : sr_plan_last(plan);
     bool has_doubts =
         newest->body->format < SR_LEVEL_FINAL_ERASURES || stage->subjects.distrusted_count > 0;
+    struct sr_subject_keys_name needed = sr_subject_keys_needed_by(plan);
+    struct sr_subject_source source = stage->subjects;
+    source.target = source.target != NULL ? source.target : stage->fetch->target;
     ret->list = sr_calloc(signers->count + 1, sizeof(*ret->list));
     for (size_t i = 0; i < signers->count; i++) {
         struct sr_later_keys *next = &ret->list[ret->count];
-        SR_TRY(sr_subject_keys_of_later(stage->plan, &stage->subjects, stage->fetch->target,
-                                        *stage->keys, &signers->list[i], next, err));
+        SR_TRY(
+            sr_subject_keys_of_later(&needed, &source, *stage->keys, &signers->list[i], next, err));
         next->has_ambiguous_erasures = has_doubts;
         ret->count += next->keys.size > 0;
     }

@@ -585,9 +585,8 @@ static int search_incomplete(struct search search, const struct sr_subject_sourc
                : sr_err_set(err, corruption->cause.status, "%s", corruption->cause.text);
 }
 
-/* All manifests count, even those after the restored point, because erasures never roll back. The
- * result has the epoch 0 if no manifest names any keys, because the cluster had no subjects. */
-static struct sr_subject_keys_name needed_by(const struct sr_plan *plan)
+/* All manifests count, even those after the restored point, because erasures never roll back. */
+struct sr_subject_keys_name sr_subject_keys_needed_by(const struct sr_plan *plan)
 {
     struct sr_subject_keys_name needed = {0};
     sr_subject_keys_require(&needed, plan->newest_keys);
@@ -604,7 +603,8 @@ int sr_subject_keys_for(const struct sr_plan *plan, const struct sr_subject_sour
                         struct sr_target *target, struct sr_archive_keyring keyring,
                         struct sr_buf *ret, struct sr_err *err)
 {
-    struct sr_subject_keys_name needed = needed_by(plan);
+    struct sr_subject_keys_name needed = sr_subject_keys_needed_by(plan);
+    /* No manifest names any keys, so the cluster had no subjects. */
     if (needed.point.epoch == 0) {
         return SR_OK;
     }
@@ -644,8 +644,9 @@ static int search_later(const struct search *search, struct sr_target *location,
     return sr_target_is_outage(got) ? sr_err_set(err, got, "%s", cause.text) : SR_OK;
 }
 
-int sr_subject_keys_of_later(const struct sr_plan *plan, const struct sr_subject_source *source,
-                             struct sr_target *target, struct sr_archive_keyring keyring,
+int sr_subject_keys_of_later(const struct sr_subject_keys_name *needed,
+                             const struct sr_subject_source *source,
+                             struct sr_archive_keyring keyring,
                              const struct sr_later_signer *signer, struct sr_later_keys *ret,
                              struct sr_err *err)
 {
@@ -654,7 +655,7 @@ int sr_subject_keys_of_later(const struct sr_plan *plan, const struct sr_subject
     /* Even old or incomplete keys show erasures. */
     struct search search = {
         .source = {.keys = source->keys, .may_be_stale = true, .drops_keyless = true},
-        .needed = needed_by(plan),
+        .needed = *needed,
         .fingerprint = signer->fingerprint,
         .keyring = keyring,
         .unreadable = &ignored};
@@ -662,7 +663,7 @@ int sr_subject_keys_of_later(const struct sr_plan *plan, const struct sr_subject
         return SR_OK;
     }
     search.needed.cluster_id = signer->start.cluster_id;
-    SR_TRY(search_later(&search, source->target != NULL ? source->target : target, &best, err));
+    SR_TRY(source->target != NULL ? search_later(&search, source->target, &best, err) : SR_OK);
     for (size_t i = 0; i < source->peers.count; i++) {
         SR_TRY(search_later(&search, source->peers.list[i], &best, err));
     }

@@ -33,11 +33,12 @@ struct sr_subject_keys_corruption {
     struct sr_err cause; /* why the complete keys could not be used */
 };
 
-/* A cluster that has taken over after the restored one, and a key that may sign for it. */
+/* A cluster whose keys may be later than the state of a takeover, and a key that may sign for it.
+ */
 struct sr_later_signer {
     struct sr_control_stamp start; /* its generation, with the index 0 */
     char fingerprint[SR_FINGERPRINT_CHARS + 1];
-    uint64_t rows_index; /* the log index up to which its backups were read; 0: they were not */
+    uint64_t rows_index; /* the log index up to which the takeover has its rows, or 0 */
 };
 
 struct sr_later_signers {
@@ -113,12 +114,17 @@ int sr_subject_keys_fetch(const struct sr_subject_source *source, struct sr_targ
 int sr_subject_keys_for(const struct sr_plan *plan, const struct sr_subject_source *source,
                         struct sr_target *target, struct sr_archive_keyring keyring,
                         struct sr_buf *ret, struct sr_err *err);
+/* Returns the head of the latest epoch that a manifest of @plan names. Its epoch is 0 if there is
+ * none. */
+struct sr_subject_keys_name sr_subject_keys_needed_by(const struct sr_plan *plan);
 /* Gets the newest keys that @signer has stored at any location of @source, as evidence of its
- * erasures. They may lack pages. The zeroed @ret keeps empty keys if there are none, or if they are
- * no later than the backups that were read. It fails only for an outage at a location that the
+ * erasures. They may lack pages. @needed selects the store's folder, and has the epoch 0 if there
+ * is none. source->target may be NULL. The zeroed @ret keeps empty keys if there are none, or if
+ * they are no later than signer->rows_index. It fails only for an outage at a location that the
  * operator has named. */
-int sr_subject_keys_of_later(const struct sr_plan *plan, const struct sr_subject_source *source,
-                             struct sr_target *target, struct sr_archive_keyring keyring,
+int sr_subject_keys_of_later(const struct sr_subject_keys_name *needed,
+                             const struct sr_subject_source *source,
+                             struct sr_archive_keyring keyring,
                              const struct sr_later_signer *signer, struct sr_later_keys *ret,
                              struct sr_err *err);
 

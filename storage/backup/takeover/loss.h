@@ -168,9 +168,9 @@
       " show them as erased",                                                                      \
       "check that those erasures were requested")                                                  \
     X(UNREPEATED_ERASURES, false,                                                                  \
-      "up to %" PRIu64 " erasures that only the subject keys of a later cluster show are not"      \
-      " repeated, so those people may be readable",                                                \
-      "copy that cluster's last backups to the target, or repeat its genuine erasures afterward")  \
+      "up to %" PRIu64 " erasures that only later subject keys show are not repeated, so those "   \
+      "people may be readable",                                                                    \
+      "copy their cluster's last backups to the target, or repeat its genuine erasures afterward") \
     /* The configuration lists other nodes than the source has. */                                 \
     X(UNKNOWN_MEMBER, false,                                                                       \
       "%s at %.200s is in cluster.members, but was not a member: it can join, and then receives "  \

@@ -228,6 +228,9 @@ sr_takeover_reader_last_trusted(const struct sr_takeover_reader *reader);
  * exist. The caller frees the list with sr_free. */
 struct sr_later_signers sr_takeover_reader_list_signers(const struct sr_takeover_reader *reader,
                                                         const struct sr_announcement *other);
+/* After the run: the same for the parent itself. False: it is distrusted, or has no signing key. */
+bool sr_takeover_reader_parent_signer(const struct sr_takeover_reader *reader,
+                                      struct sr_later_signer *ret);
 
 /* ---- reader_results.c; these do no I/O at a target ---- */
 

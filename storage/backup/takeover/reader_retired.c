@@ -321,6 +321,22 @@ struct sr_later_signers sr_takeover_reader_list_signers(const struct sr_takeover
     return signers;
 }
 
+bool sr_takeover_reader_parent_signer(const struct sr_takeover_reader *reader,
+                                      struct sr_later_signer *ret)
+{
+    const struct sr_reader_parent *parent = &reader->parent;
+    uint64_t cluster_id = parent->generation.cluster_id;
+    if (parent->signing_key == NULL || sr_trust_excludes(&reader->trust, cluster_id)) {
+        return false;
+    }
+    uint64_t read_index = read_index_of(reader, cluster_id);
+    *ret = (struct sr_later_signer){
+        .start = start_of(&parent->generation),
+        .rows_index = read_index > parent->reached_index ? read_index : parent->reached_index};
+    sr_fingerprint(parent->signing_key, ret->fingerprint);
+    return true;
+}
+
 const struct sr_reader_item *
 sr_takeover_reader_last_trusted(const struct sr_takeover_reader *reader)
 {

@@ -14,7 +14,7 @@
 #include "storage/mvcc/control/rows.h"
 #include "storage/mvcc/store.h"
 
-/* The subject keys of a trusted cluster that has taken over after the restored one. */
+/* The subject keys of a trusted cluster, which are later than the state of a takeover. */
 struct sr_later_keys {
     struct sr_control_stamp stamp; /* that cluster's generation, and the log index of the keys */
     struct sr_buf keys; /* decrypted: the size u32 and ErasureState, and the parts of the table */
@@ -23,6 +23,11 @@ struct sr_later_keys {
      * one has forged. */
     bool has_ambiguous_erasures;
 };
+
+static inline void sr_later_keys_close(struct sr_later_keys *later)
+{
+    sr_buf_wipe(&later->keys);
+}
 
 /* The control rows of an install, which are borrowed. */
 struct sr_known_rows {

@@ -13,7 +13,7 @@ from harness.audit.report import Report
 from harness.audit.report_cluster import add_users
 from harness.auth.tls import connect
 from harness.backup.access import back_up_changes, erase, hidden, hide, holds, readable, run, users
-from harness.backup.recover import RecoverySource, backdate, move, recover
+from harness.backup.recover import copy_disk, move, recover
 from harness.backup.site import Site, unreachable
 from harness.backup.takeover import (
     CONFLICT,
@@ -50,16 +50,6 @@ def merged(result):
     """Returns the counts of newer rows that are not 0."""
     assert result.returncode == 0, result.stdout + result.stderr
     return {kind: count for kind, count in findings(result).get("merged", {}).items() if kind != "type" and count}
-
-
-def copy_disk(site):
-    """Returns the disk of a member that misses all later changes."""
-    assert site.first.stop() == 0
-    stale = RecoverySource(site.first)
-    stale.data_dir = shutil.copytree(site.first.data_dir, site.path / "stale")
-    backdate(stale.data_dir)
-    site.cluster.start()
-    return stale
 
 
 # ---- The source's own later changes ----

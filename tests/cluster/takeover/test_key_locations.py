@@ -8,6 +8,7 @@ import shutil
 import pytest
 
 from harness import messages
+from harness.backup.recover import copy_disk, move, recover
 from harness.backup.site import Site
 from harness.backup.takeover import accept_losses
 from harness.cluster import wait_for
@@ -199,7 +200,7 @@ def test_an_ambiguous_erasure_in_later_keys_is_a_loss(site, doubt):
 
     distrust = ("--distrust", old, "--at", str(last)) if doubt == "distrust" else ()
     output, restored = restore(site, "--rehearsal", "--cluster", old, *sources(old_keys), *distrust)
-    assert "up to 1 erasures that only the subject keys of a later cluster show are not repeated" in output
+    assert "up to 1 erasures that only later subject keys show are not repeated" in output
     restored.start()
     assert records(restored.nodes[0])[b"person/1/notes"] == b"gout"
 
@@ -281,6 +282,39 @@ def test_a_cluster_that_has_inherited_a_distrusted_erasure_is_a_loss(site, forge
     restored.start()
     # The restored cluster's own later keys have the forged erasure, and a restore does not use older ones.
     assert people(restored) == ([b"1"] if forger == "successor" else [])
+
+
+@pytest.mark.parametrize(("eraser", "level"), [("own", 2), ("successor", 2), ("successor", 1)])
+def test_a_recovery_does_not_silently_undo_an_erasure_that_only_later_keys_show(site, eraser, level):
+    site.first.max_feature_level = level
+    site.run()
+    put(site.first, b"person/1/notes", b"gout")
+    put(site.first, b"person/2/notes", b"asthma")
+    site.cluster.strongroom("backup", "create")
+    stale = copy_disk(site)
+    cluster = site.cluster
+    if eraser == "successor":
+        site.first.kill()
+        cluster = site.spare()
+        cluster.nodes[0].max_feature_level = level
+        cluster.nodes[0].write_config()
+        site.restored(spare=cluster)
+    cluster.strongroom("backup", "create")
+    before = site.copy_target("before-erasure")
+    erase(cluster, "person/2/", "--wait", "0")
+    cluster.strongroom("backup", "create")
+    cluster.nodes[0].kill()
+    cluster_id = cluster.nodes[0].stored_cluster_id()
+    shutil.rmtree(site.target / cluster_id)
+    (before / cluster_id).rename(site.target / cluster_id)
+
+    move(site.first, "recovered")
+    rejected = recover(site.cluster, site.first, [stale], "--takeover-key", site.key)
+    assert ("only later subject keys show are not repeated" in rejected.stdout) == (level == 1)
+    done = accept_losses(rejected, "")
+    assert done.returncode == 0, done.stdout + done.stderr
+    site.cluster.start()
+    assert people(site.cluster) == ([b"1"] if level == 2 else [b"1", b"2"])
 
 
 def promote_and_erase(site):

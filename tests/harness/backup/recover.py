@@ -2,6 +2,7 @@
 """Recovers a cluster from one surviving data directory."""
 
 import os
+import shutil
 import subprocess
 import time
 
@@ -58,3 +59,13 @@ class RecoverySource:
     def __init__(self, node):
         self.data_dir = node.data_dir
         self.master_key_path = node.master_key_path
+
+
+def copy_disk(site):
+    """Returns the disk of a member that misses all later changes."""
+    assert site.first.stop() == 0
+    stale = RecoverySource(site.first)
+    stale.data_dir = shutil.copytree(site.first.data_dir, site.path / "stale")
+    backdate(stale.data_dir)
+    site.cluster.start()
+    return stale
