@@ -659,7 +659,12 @@ int sr_subject_keys_of_later(const struct sr_subject_keys_name *needed,
         .fingerprint = signer->fingerprint,
         .keyring = keyring,
         .unreadable = &ignored};
+    /* A state from before the first subject pattern has no folder, but can have records of the
+     * people who were erased later. */
     if (search.needed.point.epoch == 0) {
+        search.needed.folder_id = signer->folder_id;
+    }
+    if (search.needed.folder_id == 0) {
         return SR_OK;
     }
     search.needed.cluster_id = signer->start.cluster_id;

@@ -26,6 +26,7 @@
 #include "base/check.h"
 #include "proto/generation.h"
 #include "storage/backup/restore/archive_start.h"
+#include "storage/backup/restore/subject_keys_fetch.h"
 #include "storage/target/versions.h"
 
 /* An operator is waiting, and a target that was lost with its region never responds. So a takeover
@@ -352,6 +353,7 @@ void sr_fetched_backups_of(const struct sr_plan *plan, struct sr_fetched_backups
             memcpy(ret->trusted[ret->trusted_count++], digest.data, SR_SHA256_BYTES);
         }
     }
+    ret->keys_folder_id = sr_subject_keys_needed_by(plan).folder_id;
     describe_members(plan, ret);
     memcpy(ret->fingerprint, plan->fingerprint, sizeof(ret->fingerprint));
     /* The search for backups behind delete markers starts from these. They come from trusted

@@ -86,6 +86,7 @@ struct sr_fetched_backups {
     int64_t revision;                           /* likewise */
     uint64_t commit_ms;                         /* of that revision; 0: unknown */
     char fingerprint[SR_FINGERPRINT_CHARS + 1]; /* of their signer, for the operator to review */
+    uint64_t keys_folder_id; /* of the subject keys that they name; 0: they name none */
     /* The clusters whose last backups this one lacks, and has not discarded. */
     uint64_t missing_backups_of[SR_MISSING_BACKUPS_MAX];
     size_t missing_count;

@@ -283,18 +283,18 @@ static void add_announced(struct sr_later_signers *signers, const struct sr_take
     }
 }
 
-/* Returns the log index up to which the reader has all rows of @cluster_id, or 0. */
-static uint64_t read_index_of(const struct sr_takeover_reader *reader, uint64_t cluster_id)
+/* Completes @signer from the latest backups of its cluster whose rows were all read. */
+static void describe_backups(const struct sr_takeover_reader *reader,
+                             struct sr_later_signer *signer)
 {
-    uint64_t index = 0;
     for (const struct sr_reader_item *item = reader->items; item != NULL; item = item->next) {
         const struct sr_fetched_backups *fetched = &item->read.fetched;
-        if (item->read.source.cluster_id == cluster_id && fetched->digest_count > 0 &&
-            fetched->index > index) {
-            index = fetched->index;
+        if (item->read.source.cluster_id == signer->start.cluster_id && fetched->digest_count > 0 &&
+            fetched->index > signer->rows_index) {
+            signer->rows_index = fetched->index;
+            signer->folder_id = fetched->keys_folder_id;
         }
     }
-    return index;
 }
 
 struct sr_later_signers sr_takeover_reader_list_signers(const struct sr_takeover_reader *reader,
@@ -316,7 +316,7 @@ struct sr_later_signers sr_takeover_reader_list_signers(const struct sr_takeover
         }
     }
     for (size_t i = 0; i < signers.count; i++) {
-        signers.list[i].rows_index = read_index_of(reader, signers.list[i].start.cluster_id);
+        describe_backups(reader, &signers.list[i]);
     }
     return signers;
 }
@@ -329,10 +329,10 @@ bool sr_takeover_reader_parent_signer(const struct sr_takeover_reader *reader,
     if (parent->signing_key == NULL || sr_trust_excludes(&reader->trust, cluster_id)) {
         return false;
     }
-    uint64_t read_index = read_index_of(reader, cluster_id);
-    *ret = (struct sr_later_signer){
-        .start = start_of(&parent->generation),
-        .rows_index = read_index > parent->reached_index ? read_index : parent->reached_index};
+    /* Only the backups can show that the keys have nothing new. A disk's log index cannot, because
+     * it may be of another history. */
+    *ret = (struct sr_later_signer){.start = start_of(&parent->generation)};
+    describe_backups(reader, ret);
     sr_fingerprint(parent->signing_key, ret->fingerprint);
     return true;
 }

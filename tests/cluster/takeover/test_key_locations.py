@@ -8,12 +8,14 @@ import shutil
 import pytest
 
 from harness import messages
-from harness.backup.recover import copy_disk, move, recover
+from harness.backup.recover import RecoverySource, backdate, copy_disk, move, recover
 from harness.backup.site import Site
 from harness.backup.takeover import accept_losses
 from harness.cluster import wait_for
 from harness.erasure.cluster import PATTERN, cancel_erasure, erase, put, records, send, status
 from harness.failover import lose, promote
+
+UNREPEATED = "erasures that only later subject keys show are not repeated"
 
 
 @pytest.fixture
@@ -171,23 +173,27 @@ def test_the_erasures_in_the_keys_of_both_clusters_are_kept(site):
     assert rehearsed_people(site, "--cluster", old, *sources(old_keys)) == [b"3"]
 
 
-@pytest.mark.parametrize("doubt", ["returned", "pattern", "distrust"])
+@pytest.mark.parametrize("doubt", ["returned", "pattern", "first pattern", "distrust"])
 def test_an_ambiguous_erasure_in_later_keys_is_a_loss(site, doubt):
     if doubt == "returned":
         site.first.max_feature_level = 1
+    if doubt == "first pattern":
+        site.first.subjects = []
     site.run()
     put(site.first, b"person/1/notes", b"gout")
     last = put(site.first, b"staff/1/notes", b"nights")
     site.cluster.strongroom("backup", "create")
     site.first.kill()
     old, old_keys = site.first.stored_cluster_id(), site.path / "old-keys"
-    shutil.copytree(site.target / "subjects", old_keys / "subjects")
+    old_keys.mkdir()
+    if site.first.subjects:
+        shutil.copytree(site.target / "subjects", old_keys / "subjects")
 
     spare = site.spare()
     spare.nodes[0].max_feature_level = site.first.max_feature_level
     spare.nodes[0].write_config()
     new = site.restored(spare=spare)
-    if doubt == "pattern":
+    if doubt in ("pattern", "first pattern"):
         new.apply_policy({"erasure.subjects": [PATTERN, "staff/*/"]})
     new.strongroom("backup", "create")
     site.copy_target("before-erasure")
@@ -200,7 +206,7 @@ def test_an_ambiguous_erasure_in_later_keys_is_a_loss(site, doubt):
 
     distrust = ("--distrust", old, "--at", str(last)) if doubt == "distrust" else ()
     output, restored = restore(site, "--rehearsal", "--cluster", old, *sources(old_keys), *distrust)
-    assert "up to 1 erasures that only later subject keys show are not repeated" in output
+    assert f"up to 1 {UNREPEATED}" in output
     restored.start()
     assert records(restored.nodes[0])[b"person/1/notes"] == b"gout"
 
@@ -284,6 +290,28 @@ def test_a_cluster_that_has_inherited_a_distrusted_erasure_is_a_loss(site, forge
     assert people(restored) == ([b"1"] if forger == "successor" else [])
 
 
+def erase_and_lose_its_backups(site, cluster):
+    """Leaves the stopped cluster's keys as the only evidence that it has erased person 2."""
+    cluster.strongroom("backup", "create")
+    before = site.copy_target("before-erasure")
+    erase(cluster, "person/2/", "--wait", "0")
+    cluster.strongroom("backup", "create")
+    cluster.nodes[0].kill()
+    cluster_id = cluster.nodes[0].stored_cluster_id()
+    shutil.rmtree(site.target / cluster_id)
+    (before / cluster_id).rename(site.target / cluster_id)
+
+
+def recover_and_start(site, disk):
+    """Returns the output of the first run, which has any losses."""
+    move(site.first, "recovered")
+    first = recover(site.cluster, site.first, [disk], "--takeover-key", site.key)
+    done = accept_losses(first, "") if first.returncode != 0 else first
+    assert done.returncode == 0, done.stdout + done.stderr
+    site.cluster.start()
+    return first.stdout
+
+
 @pytest.mark.parametrize(("eraser", "level"), [("own", 2), ("successor", 2), ("successor", 1)])
 def test_a_recovery_does_not_silently_undo_an_erasure_that_only_later_keys_show(site, eraser, level):
     site.first.max_feature_level = level
@@ -299,22 +327,42 @@ def test_a_recovery_does_not_silently_undo_an_erasure_that_only_later_keys_show(
         cluster.nodes[0].max_feature_level = level
         cluster.nodes[0].write_config()
         site.restored(spare=cluster)
-    cluster.strongroom("backup", "create")
-    before = site.copy_target("before-erasure")
-    erase(cluster, "person/2/", "--wait", "0")
-    cluster.strongroom("backup", "create")
-    cluster.nodes[0].kill()
-    cluster_id = cluster.nodes[0].stored_cluster_id()
-    shutil.rmtree(site.target / cluster_id)
-    (before / cluster_id).rename(site.target / cluster_id)
-
-    move(site.first, "recovered")
-    rejected = recover(site.cluster, site.first, [stale], "--takeover-key", site.key)
-    assert ("only later subject keys show are not repeated" in rejected.stdout) == (level == 1)
-    done = accept_losses(rejected, "")
-    assert done.returncode == 0, done.stdout + done.stderr
-    site.cluster.start()
+    erase_and_lose_its_backups(site, cluster)
+    assert (UNREPEATED in recover_and_start(site, stale)) == (level == 1)
     assert people(site.cluster) == ([b"1"] if level == 2 else [b"1", b"2"])
+
+
+def test_a_recovery_from_before_the_first_pattern_lists_an_erasure_that_only_later_keys_show(site):
+    site.first.subjects = []
+    site.run()
+    put(site.first, b"person/2/notes", b"asthma")
+    stale = copy_disk(site)
+    site.cluster.apply_policy({"erasure.subjects": [PATTERN]})
+    erase_and_lose_its_backups(site, site.cluster)
+    assert UNREPEATED in recover_and_start(site, stale)
+
+
+def test_a_recovery_repeats_an_erasure_in_the_keys_of_a_shorter_history(site):
+    site.run()
+    put(site.first, b"person/1/notes", b"gout")
+    put(site.first, b"person/2/notes", b"asthma")
+    assert site.first.stop() == 0
+    earlier_disk, earlier_target = shutil.copytree(site.first.data_dir, site.path / "disk"), site.copy_target("earlier")
+    site.cluster.start()
+    for bed in range(100):
+        put(site.first, b"bed/%d" % bed, b"free")
+    site.first.kill()
+    longer = RecoverySource(site.first)
+    backdate(longer.data_dir)
+
+    shutil.rmtree(site.target)
+    earlier_target.rename(site.target)
+    site.first.data_dir = earlier_disk
+    site.first.write_config()
+    site.cluster.start()
+    erase_and_lose_its_backups(site, site.cluster)
+    recover_and_start(site, longer)
+    assert people(site.cluster) == [b"1"]
 
 
 def promote_and_erase(site):
