@@ -659,9 +659,9 @@ int sr_subject_keys_of_later(const struct sr_subject_keys_name *needed,
         .fingerprint = signer->fingerprint,
         .keyring = keyring,
         .unreadable = &ignored};
-    /* A state from before the first subject pattern has no folder, but can have records of the
-     * people who were erased later. */
-    if (search.needed.point.epoch == 0) {
+    /* The cluster that adds the first subject pattern chooses the folder. So a state from before
+     * that has none, and a successor of such a state has another. */
+    if (signer->folder_id != 0) {
         search.needed.folder_id = signer->folder_id;
     }
     if (search.needed.folder_id == 0) {

@@ -119,10 +119,10 @@ int sr_subject_keys_for(const struct sr_plan *plan, const struct sr_subject_sour
  * none. */
 struct sr_subject_keys_name sr_subject_keys_needed_by(const struct sr_plan *plan);
 /* Gets the newest keys that @signer has stored at any location of @source, as evidence of its
- * erasures. They may lack pages. @needed selects the store's folder. If it has the epoch 0, that of
- * @signer is used. source->target may be NULL. The zeroed @ret keeps empty keys if there are none,
- * or if they are no later than signer->rows_index. It fails only for an outage at a location that
- * the operator has named. */
+ * erasures. They may lack pages. They are in the folder of @signer, or else in that of @needed,
+ * which may be zero. source->target may be NULL. The zeroed @ret keeps empty keys if there are
+ * none, or if they are no later than signer->rows_index. It fails only for an outage at a location
+ * that the operator has named. */
 int sr_subject_keys_of_later(const struct sr_subject_keys_name *needed,
                              const struct sr_subject_source *source,
                              struct sr_archive_keyring keyring,

@@ -103,6 +103,29 @@ static bool follows_erasure(const struct sr_control_install *install,
             row->stamp.index > origin.index);
 }
 
+/* Whether the store's @own row of a hold, which may be NULL, is of another history than @erasure.
+ * Disks that were rolled back reuse log indexes, so a higher one does not show that the hold came
+ * later. In a single history, a store with the later row would have the earlier one too. */
+static bool has_diverged_from(const struct sr_control_install *install,
+                              const struct sr_control_row *own,
+                              const struct sr_control_row *erasure)
+{
+    /* A promotion runs this in apply, where members of version 0.9.0 must reach the same result. */
+    if (own == NULL || (install->command != NULL &&
+                        sr_apply_feature_level(install->store) < SR_LEVEL_FINAL_ERASURES)) {
+        return false;
+    }
+    struct sr_control_stamp origin = sr_control_erasure_origin(erasure);
+    const struct sr_control_row *known = sr_control_index_find(&install->own, erasure->id);
+    /* A subject has only one final erasure, but a row that was derived from subject keys can have a
+     * higher stamp than the real one. */
+    bool lacks_erasure =
+        known == NULL || (!sr_control_is_final_erasure(known) &&
+                          sr_control_stamp_compare(known->stamp, erasure->stamp) < 0);
+    return lacks_erasure && own->stamp.cluster_id == origin.cluster_id &&
+           own->stamp.index > origin.index;
+}
+
 /* Whether @hold, which covers the subject of @erasure, prevents it.
  *
  * A hold that follows the erasure can have replaced the store's own, which covers the records here.
@@ -112,7 +135,7 @@ static bool prevents(const struct sr_control_install *install,
                      const Strongroom__V1__LegalHold *hold, const struct sr_control_row *erasure)
 {
     const struct sr_control_row *own = find_hold(&install->own, hold);
-    return !follows_erasure(install, hold, erasure) ||
+    return !follows_erasure(install, hold, erasure) || has_diverged_from(install, own, erasure) ||
            (own != NULL && own->stamp.cluster_id != sr_control_erasure_origin(erasure).cluster_id &&
             sr_control_stamp_compare(sr_control_stamp_unpack(sr_bytes_from(hold->release_stamp)),
                                      own->stamp) <= 0);

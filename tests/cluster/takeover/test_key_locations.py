@@ -342,7 +342,28 @@ def test_a_recovery_from_before_the_first_pattern_lists_an_erasure_that_only_lat
     assert UNREPEATED in recover_and_start(site, stale)
 
 
-def test_a_recovery_repeats_an_erasure_in_the_keys_of_a_shorter_history(site):
+def test_a_recovery_reads_the_keys_of_a_successor_that_has_its_own_folder(site):
+    """The successor starts from before the first pattern."""
+    site.first.subjects = []
+    site.run()
+    put(site.first, b"person/2/notes", b"asthma")
+    early = copy_disk(site)
+    site.cluster.apply_policy({"erasure.subjects": [PATTERN]})
+    put(site.first, b"person/2/letter", b"referral")
+    site.cluster.strongroom("backup", "create")
+    site.first.kill()
+    late = RecoverySource(site.first)
+    backdate(late.data_dir)
+    recover_and_start(site, early)
+    erase_and_lose_its_backups(site, site.cluster)
+    site.first.data_dir.rename(site.path / "successor")
+    assert len({head.parent for head in site.target.glob("subjects/*/*.srk")}) == 2
+    recover_and_start(site, late)
+    assert people(site.cluster) == []
+
+
+@pytest.mark.parametrize("is_held", [False, True], ids=["not held", "held"])
+def test_a_recovery_repeats_an_erasure_of_a_shorter_history_unless_its_disk_has_a_hold(site, is_held):
     site.run()
     put(site.first, b"person/1/notes", b"gout")
     put(site.first, b"person/2/notes", b"asthma")
@@ -351,6 +372,8 @@ def test_a_recovery_repeats_an_erasure_in_the_keys_of_a_shorter_history(site):
     site.cluster.start()
     for bed in range(100):
         put(site.first, b"bed/%d" % bed, b"free")
+    if is_held:  # at a higher log index than the other history's erasure
+        site.cluster.strongroom("hold", "place", "person/2/", "--case", "claim", "--reason", "litigation")
     site.first.kill()
     longer = RecoverySource(site.first)
     backdate(longer.data_dir)
@@ -362,7 +385,42 @@ def test_a_recovery_repeats_an_erasure_in_the_keys_of_a_shorter_history(site):
     site.cluster.start()
     erase_and_lose_its_backups(site, site.cluster)
     recover_and_start(site, longer)
-    assert people(site.cluster) == [b"1"]
+    assert people(site.cluster) == ([b"1", b"2"] if is_held else [b"1"])
+
+
+def test_a_later_hold_on_a_prefix_does_not_undo_an_erasure_that_a_successor_has_derived_from_keys(site):
+    """The derived row has a stamp between those of the real erasure and of the hold, which are of one history."""
+    cluster = site.cluster
+
+    def replace(name, copy):
+        shutil.rmtree(site.target / name)
+        shutil.copytree(copy / name, site.target / name)
+
+    site.run()
+    old = site.first.stored_cluster_id()
+    put(site.first, b"person/2/notes", b"asthma")
+    cluster.strongroom("backup", "create")
+    stale, before = copy_disk(site), site.copy_target("before-erasure")
+    erase(cluster, "person/2/")
+    put(site.first, b"person/3/notes", b"angina")  # which makes the node store its keys again
+    cluster.strongroom("backup", "create")
+    before_hold = site.copy_target("before-hold")
+    cluster.strongroom("hold", "place", "person/", "--prefix", "--case", "inquiry", "--reason", "court order")
+    cluster.strongroom("backup", "create")
+    site.first.kill()
+    complete = site.copy_target("complete")
+
+    replace("subjects", before_hold)
+    replace(old, before)
+    recover_and_start(site, stale)
+    cluster.strongroom("backup", "create")
+    site.first.kill()
+
+    replace("subjects", before)
+    replace(old, complete)
+    _, restored = restore(site, "--cluster", old)
+    restored.start()
+    assert "erased" in restored.strongroom("put", "person/2/notes", "again", check=False).stderr
 
 
 def promote_and_erase(site):
