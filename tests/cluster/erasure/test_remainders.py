@@ -1,14 +1,12 @@
 # SPDX-License-Identifier: Apache-2.0
 """Tests that a takeover deletes the subject keys of a cluster that it has inherited, and keeps a remainder (decision 0205)."""
 
-import shutil
-
 import grpc
 import pytest
 
 from harness.audit import cluster as audited
 from harness.backup.access import back_up_changes, hidden, hide, holds, run
-from harness.backup.recover import RecoverySource, backdate, move, recover
+from harness.backup.recover import RecoverySource, copy_disk, move, recover
 from harness.backup.remainders import (
     HELD_WITH_RECORDS,
     MAY_LACK_HOLDS,
@@ -233,16 +231,6 @@ def test_a_new_hold_cancels_a_pending_discard(site):
     digest = digest_of(cluster.strongroom("backup", "discard", old, check=False), "has a legal hold")
     run(cluster, f"backup discard {old} --accept {digest}")
     assert "under a legal hold (holds: 1)" in cluster.strongroom("pending", "list").stdout
-
-
-def copy_disk(site):
-    """Returns a recovery source with the node's present state. The node then runs on."""
-    source = RecoverySource(site.first)
-    assert site.first.stop() == 0
-    source.data_dir = shutil.copytree(site.first.data_dir, site.path / "stale")
-    backdate(source.data_dir)
-    site.cluster.start()
-    return source
 
 
 def recover_from(site, source, *expected):
