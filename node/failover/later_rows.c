@@ -239,6 +239,7 @@ int sr_later_rows_read(const struct sr_later_rows_options *options, struct sr_la
     /* A cluster without a catalog has not generated its backup secret yet. The reader needs that
      * secret to decrypt the rows without a recovery key. */
     SR_TRY(catalog->epoch > 0 ? sr_store_backup_secret(store, &secret, err) : SR_OK);
+    search->standby.store = options->store;
     search->standby.catalog = catalog;
     search->standby.stopping = options->stopping;
     struct sr_archive_keyring keyring = {.secret = secret};

@@ -12,6 +12,6 @@ strongroom_library(sr_restore
         restore/later_audit.c restore/restore_test.c restore/stage.c
         audit_segment.c segment_search.c segment_store.c key_page.c subject_keys.c restore/subject_keys_fetch.c verify/verify.c
         takeover/announcement.c takeover/control_fetch.c takeover/heartbeat.c takeover/takeover_key.c
-        takeover/cluster_read.c takeover/delete_markers.c takeover/loss.c takeover/reader.c takeover/reader_results.c takeover/reader_retired.c
+        takeover/cluster_read.c takeover/delete_markers.c takeover/loss.c takeover/reader.c takeover/reader_histories.c takeover/reader_results.c takeover/reader_retired.c
         takeover/reader_visit.c takeover/trust.c
     LINK sr_target sr_archive)

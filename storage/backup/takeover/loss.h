@@ -99,6 +99,11 @@
       "%.300s has backups that are not known to be of the disks' history: their writes may not "   \
       "be included",                                                                               \
       "to keep them, restore from that target")                                                    \
+    X(DIVERGED_BACKUPS, true,                                                                      \
+      "%.200s has another history of cluster %016" PRIx64 " than another source: its writes and "  \
+      "changes of access may be missed, and an erasure in one can defeat a legal hold in the "     \
+      "other",                                                                                     \
+      "disks were rolled back: see docs/operations/diverged.md, which uses --distrust")            \
     X(CONFLICT, false, "the disk and the backups disagree: this drops %s",                         \
       "if disks were rolled back, add --distrust")                                                 \
     X(UNREADABLE_BACKUPS, true,                                                                    \

@@ -10,6 +10,8 @@
  *    retired takeover key has signed are dropped first (reader_retired.c).
  * 4. If that leaves nothing to read, add the targets of the latest policy in the rows.
  *
+ * The items are then compared, in case they have different histories (reader_histories.c).
+ *
  * The reader changes only between the visits, so it needs no lock. Results are taken in the order
  * of the items, so the operator's consent does not depend on which target has responded first.
  */
@@ -17,6 +19,7 @@
 
 #include "base/alloc.h"
 #include "base/check.h"
+#include "storage/backup/takeover/reader_histories.h"
 #include "storage/backup/takeover/reader_retired.h"
 #include "storage/backup/takeover/reader_visit.h"
 #include "storage/state/control/values.h"
@@ -140,6 +143,7 @@ static void take_rows(const struct sr_takeover_reader *reader, struct sr_reader_
     struct sr_cluster_read *read = &item->read;
     struct sr_err err = {0};
     item->is_pending = false;
+    sr_buf_wipe(&item->rows);
     sr_visit_note_markers(item->target, &read->markers);
     if (reader->review != NULL && reader->review(reader->review_arg, read, &err) != SR_OK) {
         read->failure = err;
@@ -149,6 +153,8 @@ static void take_rows(const struct sr_takeover_reader *reader, struct sr_reader_
         sr_buf_reserve_wiping(rows, read->rows.size); /* they have password hashes */
         sr_buf_append(rows, read->rows.data, read->rows.size);
         sr_control_merge(rows);
+        item->rows = SR_TAKE(read->rows);
+        sr_control_merge(&item->rows);
     }
     sr_buf_wipe(&read->rows);
 }
@@ -263,6 +269,14 @@ bool sr_takeover_reader_read_source(struct sr_takeover_reader *reader,
     return !read->is_distrusted && read->failure.status == SR_OK;
 }
 
+/* Building the state can take hours, and needs only the merged rows. */
+static void drop_item_rows(struct sr_takeover_reader *reader)
+{
+    for (struct sr_reader_item *item = reader->items; item != NULL; item = item->next) {
+        sr_buf_wipe(&item->rows);
+    }
+}
+
 void sr_takeover_reader_run(struct sr_takeover_reader *reader,
                             const struct sr_reader_parent *parent,
                             const struct sr_reader_hooks *hooks)
@@ -274,6 +288,9 @@ void sr_takeover_reader_run(struct sr_takeover_reader *reader,
     while (run_round(reader) || follow_policy(reader)) {
     }
     reader->hooks = NULL;
+    sr_reader_compare_ends(reader);
+    sr_reader_compare_rows(reader);
+    drop_item_rows(reader);
 }
 
 /* ---- After the announcement ---- */
@@ -326,6 +343,7 @@ int sr_takeover_reader_read_again(struct sr_takeover_reader *reader, uint64_t ru
             SR_TRY(read_item_again(reader, item, running_cluster_id, err));
         }
     }
+    sr_reader_compare_ends(reader);
     if (reader->dispute.status != SR_OK) {
         *err = reader->dispute;
         return err->status;
@@ -346,6 +364,7 @@ void sr_takeover_reader_close(struct sr_takeover_reader *reader)
         struct sr_reader_item *item = reader->items;
         reader->items = item->next;
         sr_cluster_read_close(&item->read);
+        sr_buf_wipe(&item->rows);
         sr_buf_wipe(&item->erasures);
         sr_free(item);
     }

@@ -115,6 +115,8 @@ struct sr_reader_item {
     bool has_checked_end;
     bool is_compared;       /* that check has found a heartbeat with an end, and has succeeded */
     bool is_abandoned;      /* its failure has made the target unreadable, whose loss covers it */
+    bool has_diverged;      /* it has another history than some other source */
+    struct sr_buf rows;     /* a merged list, until the end of the run */
     struct sr_buf erasures; /* its rows of that kind, unsorted */
 };
 
@@ -125,6 +127,7 @@ struct sr_reader_item {
  * - A later restore or recovery is a loss, because the standby cannot decrypt its backups.
  * - A target has at most one loss, because the new cluster's first log entry must hold them all. */
 struct sr_reader_standby {
+    struct sr_store *store;
     const Strongroom__BackupCatalog *catalog;
     /* The clusters that were promoted from the parent, although its log has none of their entries.
      */

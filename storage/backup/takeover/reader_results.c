@@ -3,9 +3,10 @@
  * Derives what a takeover states from the facts that its reader has recorded: the losses, which the
  * operator must accept, and the inherited backups, whose contents the new cluster has.
  *
- * Backups that could not be read are a loss, and are not inherited. Every loss here blocks
- * erasures, until the new cluster's survey has found those backups as an unread remainder. No
- * survey finds backups that are missing, so the new cluster gets a list of those.
+ * Backups that could not be read, or are of another history, are a loss, and are not inherited.
+ * Every loss here blocks erasures, until the new cluster's survey has found those backups as an
+ * unread remainder. No survey finds backups that are missing, so the new cluster gets a list of
+ * those.
  */
 #include "storage/backup/takeover/reader.h"
 #include "storage/backup/takeover/reader_visit.h"
@@ -92,6 +93,12 @@ static bool may_be_heir_of_distrusted(const struct sr_reader_item *item)
     return is_later;
 }
 
+/* The records of a restore's source are the history that the new cluster continues. */
+static bool is_of_another_history(const struct sr_reader_item *item)
+{
+    return item->has_diverged && !(item->target->is_source && item->is_of_parent);
+}
+
 static void list_item_loss(const struct sr_reader_item *item, struct sink *sink)
 {
     const char *url = item->target->settings.url;
@@ -108,6 +115,9 @@ static void list_item_loss(const struct sr_reader_item *item, struct sink *sink)
         add(sink, SR_LOSS(UNREADABLE_BACKUPS, failure.text, url, cluster_id));
     } else if (lacks_last_backups(item)) {
         add(sink, SR_LOSS(MISSING_BACKUPS, NULL, url, cluster_id, item->missing.revision));
+    }
+    if (is_of_another_history(item)) {
+        add(sink, SR_LOSS(DIVERGED_BACKUPS, NULL, url, cluster_id));
     }
     if (may_be_heir_of_distrusted(item)) {
         add(sink, SR_LOSS(DISTRUSTED_INHERITED, NULL, cluster_id));
@@ -200,7 +210,7 @@ void sr_takeover_reader_list_inherited(const struct sr_takeover_reader *reader,
                                        struct sr_inherited *inherited)
 {
     for (const struct sr_reader_item *item = reader->items; item != NULL; item = item->next) {
-        if (item->read.fetched.digest_count > 0) {
+        if (item->read.fetched.digest_count > 0 && !is_of_another_history(item)) {
             sr_inherited_add_fetched(inherited, &item->read.fetched, has_records(item, history));
         }
         if (lacks_last_backups(item)) {

@@ -16,6 +16,7 @@ UNKNOWN_MEMBER = "is in cluster.members, but was not a member"
 UNCONFIRMED_MEMBER = "was a member, but may have been removed since"
 OMITTED_MEMBER = "was a member, but is not in cluster.members"
 OTHER_HISTORY = "has backups that are not known to be of the disks' history"
+DIVERGED_BACKUPS = "has another history of cluster"
 # Also listed within one history, if a restriction was lifted after the disk was copied and a full backup has followed, or if the
 # disk has lifted it and has not recorded the last backup. Both can depend on timing, so such tests must allow it.
 CONFLICT = "the disk and the backups disagree: this drops "

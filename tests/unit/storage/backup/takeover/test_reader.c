@@ -231,7 +231,7 @@ static void run_promotion(void)
 {
     SR_SHARED const Strongroom__BackupCatalog *catalog = world_record(world);
     test_clock_run();
-    run(&(struct sr_reader_standby){.catalog = catalog});
+    run(&(struct sr_reader_standby){.store = world->fixture.store, .catalog = catalog});
     test_clock_stop();
 }
 
@@ -415,7 +415,7 @@ static void run_lagging_promotion(void)
 {
     reader.targets[0]->catalog_name = world->target.name;
     test_clock_run();
-    run(&(struct sr_reader_standby){.catalog = lagging_catalog});
+    run(&(struct sr_reader_standby){.store = world->fixture.store, .catalog = lagging_catalog});
     test_clock_stop();
 }
 
