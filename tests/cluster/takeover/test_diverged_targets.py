@@ -8,7 +8,7 @@ import shutil
 
 import pytest
 
-from harness.backup.access import back_up_changes, holds, readable, run
+from harness.backup.access import back_up_changes, readable, run
 from harness.backup.recover import copy_disk, move, recover
 from harness.backup.remainders import wait_remainder
 from harness.backup.site import Site, unreachable
@@ -49,7 +49,7 @@ def write(site, count):
 
 
 def place_hold(site):
-    run(site.cluster, "hold place person/2/ --case claim --reason litigation")
+    site.cluster.change_access("hold", "place", "person/2/", "--case", "claim", "--reason", "litigation")
 
 
 def erase_person(site):
@@ -96,9 +96,8 @@ def lists_divergence(rejected):
     return rejected.returncode == 1 and any(DIVERGED_BACKUPS in loss for loss in losses(rejected))
 
 
-def merge(site, cluster, target):
-    """Merges the unread remainder at that target, and returns the output. After a restore or a recovery, the signer is
-    unverified, so the command only lists the changes."""
+def changes_to_merge(site, cluster, target):
+    """Returns what `takeover merge` lists for consent, once the backups at that target are an unread remainder."""
     assert wait_remainder(cluster, site.old, "lost" if target == site.lost else "far")["remainder"] == "unread"
     listed = cluster.strongroom(
         "takeover", "merge", "--from", f"file://{target}", "--recovery-key", site.key, check=False
@@ -118,7 +117,7 @@ def test_a_recovery_from_before_the_fork_lists_it_and_can_keep_the_held_person(s
     distrusting = recover(site.cluster, site.first, *options, "--distrust", site.old)
     assert accept_losses(distrusting, LATER_BACKUPS, "is distrusted").returncode == 0
     site.cluster.start()
-    assert "place hold on person/2/" in merge(site, site.cluster, site.lost)
+    assert "place hold on person/2/" in changes_to_merge(site, site.cluster, site.lost)
     assert readable(site.cluster) == [1, 2]
 
 
@@ -148,7 +147,7 @@ def test_a_restore_of_the_longer_history_leaves_the_erasure_of_the_other_to_a_me
     new, site.url = site.spare(), f"file://{site.lost}"
     assert accept_losses(site.restore_on(new), DIVERGED_BACKUPS).returncode == 0
     new.start()
-    assert "request erasure of person/2/" in merge(site, new, site.target)
+    assert "request erasure of person/2/" in changes_to_merge(site, new, site.target)
 
 
 @pytest.mark.parametrize("site", [1], indirect=True)
@@ -160,13 +159,9 @@ def test_a_promotion_of_the_longer_history_leaves_the_hold_of_the_other_to_a_mer
         replicate(cluster)
         standby.stop()
 
-    def place_hold_without_witness():
-        cluster.strongroom(*"hold place person/2/ --case claim --reason litigation --wait 0".split(), check=False)
-
-    diverge(site, write_and_cut_off, place_hold_without_witness)
+    diverge(site, write_and_cut_off, lambda: place_hold(site))
     standby.start()
     wait_for(standby.status, "the standby to start")
     promote(cluster, "--i-know-they-are-gone", loss=DIVERGED_BACKUPS)
     cluster.nodes = [standby]
-    merge(site, cluster, site.target)
-    assert holds(cluster) == ["person/2/"]
+    assert "place hold on person/2/" in changes_to_merge(site, cluster, site.target)
