@@ -21,7 +21,7 @@ import re
 import pytest
 
 from harness import messages
-from harness.backup.access import back_up_changes, run
+from harness.backup.access import run, stop_with_keys_backed_up
 from harness.backup.site import Site
 from harness.backup.takeover import KEYLESS, SERVED_SINCE, digest_of, wait_announced
 from harness.erasure.cluster import PATTERN, RETURNS_LEVEL, records, send, status
@@ -81,9 +81,8 @@ def run_phase(site, cluster, phase):
 def end(site, cluster):
     """Stops the cluster once the target has all of its changes, and returns its ID."""
     node = cluster.nodes[0]
-    back_up_changes(cluster)
     wait_announced(site.target, node.stored_cluster_id())
-    node.kill()
+    stop_with_keys_backed_up(cluster, site.target)
     return node.stored_cluster_id()
 
 

@@ -14,6 +14,7 @@ from cryptography.hazmat.primitives.serialization import Encoding, PublicFormat
 from harness import messages
 from harness.backup.remainders import UNREAD, discard, superseded, wait_inherited
 from harness.backup.site import Site
+from harness.backup.takeover import read_manifest
 from harness.cluster import wait_for
 from harness.command import cli_json
 from harness.erasure.cluster import PATTERN
@@ -109,7 +110,7 @@ def test_the_time_of_an_object_does_not_expire_an_inherited_backup(site):
 
 def forge(site, genuine, sequence, links):
     """Adds a full backup like the one with the manifest `genuine`, as any writer of the target can. Returns a link to it."""
-    manifest = messages.Manifest.FromString(messages.SignedDocument.FromString(genuine.read_bytes()[16:]).payload)
+    manifest = read_manifest(genuine)
     path = genuine.with_name(f"{sequence:010d}-{manifest.until_revision}.sra")
     manifest.sequence, manifest.object = sequence, str(path.relative_to(site.target))
     if links:

@@ -8,6 +8,7 @@ import shutil
 import pytest
 
 from harness import messages
+from harness.backup.access import stop_with_keys_backed_up
 from harness.backup.recover import RecoverySource, backdate, copy_disk, move, recover
 from harness.backup.site import Site
 from harness.backup.takeover import accept_losses
@@ -211,22 +212,6 @@ def test_an_ambiguous_erasure_in_later_keys_is_a_loss(site, doubt):
     assert records(restored.nodes[0])[b"person/1/notes"] == b"gout"
 
 
-def stop_with_keys_backed_up(site, cluster):
-    """A node can store its keys again just after a backup, so only a stopped one shows that the backup is the later."""
-    [node] = cluster.nodes
-
-    def attempt():
-        cluster.strongroom("backup", "create")
-        index = json.loads(cluster.strongroom("backup", "list", "--json").stdout)[-1]["index"]
-        node.kill()
-        if all(int(head.name.split("-")[2], 16) <= index for head in heads(site.target, node.stored_cluster_id())):
-            return True
-        cluster.start()
-        return False
-
-    wait_for(attempt, "a backup after the last upload of the keys")
-
-
 def test_later_keys_are_no_loss_if_the_backups_of_their_cluster_are_complete(site):
     """At feature level 1, the last cluster's keys show person 1 as erased, who has returned in the restored one."""
 
@@ -252,7 +237,8 @@ def test_later_keys_are_no_loss_if_the_backups_of_their_cluster_are_complete(sit
     second.strongroom("backup", "create")
     second.nodes[0].kill()
     third = restore_at_level_1("--cluster", site.first.stored_cluster_id(), *sources(old_keys))
-    stop_with_keys_backed_up(site, third)
+    third.strongroom("backup", "create")
+    stop_with_keys_backed_up(third, site.target)
 
     output, restored = restore(site, "--rehearsal", "--cluster", second.nodes[0].stored_cluster_id())
     assert "LOSS" not in output

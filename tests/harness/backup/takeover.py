@@ -5,6 +5,7 @@ import json
 import re
 import subprocess
 
+from harness import messages
 from harness.cluster import WAIT_TIMEOUT_S, wait_for
 
 JUST_STOPPED = "a file was changed in the last minute"
@@ -27,6 +28,11 @@ MISSING_BACKUPS = "has lost the last backups"
 STALE_KEYS = "the newest subject keys are lost"
 LOST_KEYS = "subject keys are lost. They"
 KEYLESS = "records or retained versions have no key"
+
+
+def read_manifest(path):
+    """Returns the body of the manifest in that file, without verifying its signature."""
+    return messages.Manifest.FromString(messages.SignedDocument.FromString(path.read_bytes()[16:]).payload)
 
 
 def wait_announced(target, cluster_id):
