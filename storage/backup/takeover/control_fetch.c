@@ -250,13 +250,18 @@ static void read_before_base(const struct sr_control_source *source, const struc
     }
 }
 
-static void read_plan(const struct sr_control_source *source, const struct sr_plan *plan,
+static void read_plan(struct sr_control_source source, const struct sr_plan *plan,
                       struct sr_buf *out, struct sr_err *failure)
 {
-    if (!read_archive(source, sr_plan_base(plan), out, failure)) {
-        read_before_base(source, plan, out, failure);
+    const Strongroom__Manifest *newest = plan->newest->body;
+    if (source.skipped_ms != 0 &&
+        (newest->index > source.skipped_index || newest->started_ms > source.skipped_ms)) {
+        source.skipped_index = 0;
     }
-    read_incrementals(source, plan, UINT64_MAX, out, failure);
+    if (!read_archive(&source, sr_plan_base(plan), out, failure)) {
+        read_before_base(&source, plan, out, failure);
+    }
+    read_incrementals(&source, plan, UINT64_MAX, out, failure);
 }
 
 /* Returns what the names at the target show of the cluster, whose backups may be unusable, or NULL
@@ -340,6 +345,7 @@ void sr_fetched_backups_of(const struct sr_plan *plan, struct sr_fetched_backups
     describe_names(plan, plan->cluster_id, ret);
     ret->index = plan->newest->body->index;
     ret->term = plan->newest->body->term;
+    ret->started_ms = plan->newest->body->started_ms;
     ret->revision = plan->newest->body->until_revision;
     const Strongroom__Manifest *newest = plan->newest->body;
     ret->missing_count = 0;
@@ -416,7 +422,7 @@ int sr_control_fetch(const struct sr_control_source *source, struct sr_buf *out,
         status = sr_plan_create_parallel(source->targets, &options, &plan, &(struct sr_err){0});
     }
     if (status == SR_OK && is_trusted(source, plan)) {
-        read_plan(source, plan, out, &failure);
+        read_plan(*source, plan, out, &failure);
     } else if (status == SR_OK) {
         (void)sr_err_set(&failure, SR_REJECTED,
                          "nothing shows that their signer %s belongs to this store",

@@ -94,6 +94,7 @@ static void add_first_items(struct sr_takeover_reader *reader, struct sr_reader_
             add_item_of(reader, target, parent->generation.cluster_id, NULL);
         item->is_of_parent = true;
         item->read.source.skipped_index = parent->skipped_index;
+        item->read.source.skipped_ms = reader->source_started_ms;
         item->read.source.reached_index = parent->reached_index;
     }
 }
@@ -264,6 +265,7 @@ bool sr_takeover_reader_read_source(struct sr_takeover_reader *reader,
         sr_fetched_backups_of(plan, &read->fetched);
     }
     sr_cluster_read_run(read);
+    reader->source_started_ms = read->fetched.started_ms;
     sr_reader_note_policy(item);
     take_rows(reader, item, &reader->rows);
     return !read->is_distrusted && read->failure.status == SR_OK;
@@ -315,6 +317,7 @@ static int read_item_again(struct sr_takeover_reader *reader, struct sr_reader_i
     if (before.index > read->source.skipped_index) {
         read->source.skipped_index = before.index;
     }
+    read->source.skipped_ms = 0;
     read->is_known = false;
     read->stops_at_failure = true;
     sr_cluster_read_run(read);

@@ -188,6 +188,7 @@ struct sr_takeover_reader {
     struct sr_reader_parent parent;
     const struct sr_reader_hooks *hooks;  /* during the run */
     struct sr_control_stamp policy_stamp; /* of the latest policy that was found */
+    uint64_t source_started_ms; /* of the newest backup at the source of a restore, or 0 */
     bool has_moved_too_often;
     struct sr_later_cluster *clusters;
     size_t cluster_count;

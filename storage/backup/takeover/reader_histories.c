@@ -1,9 +1,9 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * A takeover orders the control rows of a cluster by their log indexes, and skips the backups whose
- * index its own state has reached. Both assume one history. But if the disks of all voters are
- * rolled back, the cluster reuses its indexes, and a target that had lagged gets the new history
- * while another keeps the old one. An erasure could then be missed, or defeat a legal hold.
+ * A takeover orders the control rows of a cluster by their log indexes, which assumes one history.
+ * But if the disks of all voters are rolled back, the cluster reuses its indexes, and a target that
+ * had lagged gets the new history while another keeps the old one. An erasure could then defeat a
+ * legal hold.
  *
  * A manifest does not name its history. So this looks for a contradiction of two facts, which hold
  * in any single one:
@@ -30,12 +30,14 @@ static bool is_complete(const struct sr_reader_item *item)
 /* Whether @a is before @b by one measure, and after it by another. */
 static bool is_out_of_order(const struct sr_fetched_backups *a, const struct sr_fetched_backups *b)
 {
-    /* One revision can have two times, because a full backup without events states its own. */
+    /* A full backup of the empty store, which has revision 1, states its own time instead of a
+     * commit time. */
+    bool has_times = a->revision > 1 && b->commit_ms != 0;
     return (a->index < b->index && (a->term > b->term || a->revision > b->revision)) ||
-           (a->revision < b->revision && b->commit_ms != 0 && a->commit_ms > b->commit_ms);
+           (has_times && a->revision < b->revision && a->commit_ms > b->commit_ms);
 }
 
-/* A standby does not read the rows of the log entries that it knows to be committed. */
+/* Only the committed entries count, because the old cluster may have replaced the others. */
 static bool contradicts_standby(const struct sr_reader_parent *parent,
                                 const struct sr_reader_item *item)
 {
@@ -127,21 +129,30 @@ static bool has_passed(const struct history *history, struct sr_control_stamp st
            hold->index > stamp.index;
 }
 
+/* @is_inherited: either side has the row from an earlier cluster. */
+static bool lacks_row(const struct history *history, const struct sr_control_row *row,
+                      bool is_inherited)
+{
+    const struct sr_control_row *own = sr_control_index_find(&history->rows, row->id);
+    if (!is_inherited) {
+        return own == NULL || sr_control_stamp_compare(own->stamp, row->stamp) < 0;
+    }
+    /* A successor derives rows from subject keys, which its predecessor never had, or had with
+     * another stamp. Those have no time. So only a real erasure counts, and only if the other side
+     * has none at all. */
+    return own == NULL && row->id[0] == SR_CONTROL_KIND(ERASURE) && row->value.size > 0 &&
+           row->time_ms != 0;
+}
+
 /* Whether @history lacks a row of @other that it should have. */
 static bool lacks_row_of(const struct history *history, const struct sr_reader_item *other)
 {
     uint64_t cluster_id = history->item->read.source.cluster_id;
     struct sr_reader rows = sr_reader_of(other->rows.data, other->rows.size);
     for (struct sr_control_row row; sr_control_row_read(&rows, &row);) {
-        const struct sr_control_row *own = sr_control_index_find(&history->rows, row.id);
-        bool is_direct =
-            row.stamp.cluster_id == cluster_id && other->read.source.cluster_id == cluster_id;
-        /* A successor can derive rows from subject keys, with a higher stamp than the real ones. So
-         * of inherited rows, only an erasure counts, and only if the other side has none at all. */
-        bool is_lacking =
-            own == NULL ? is_direct || (row.id[0] == SR_CONTROL_KIND(ERASURE) && row.value.size > 0)
-                        : is_direct && sr_control_stamp_compare(own->stamp, row.stamp) < 0;
-        if (is_lacking && has_passed(history, row.stamp)) {
+        bool is_inherited =
+            row.stamp.cluster_id != cluster_id || other->read.source.cluster_id != cluster_id;
+        if (has_passed(history, row.stamp) && lacks_row(history, &row, is_inherited)) {
             return true;
         }
     }

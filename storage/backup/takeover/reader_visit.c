@@ -276,6 +276,12 @@ static int compare_with_catalog(struct sr_reader_target *target, struct sr_err *
                                                     .revision = last->until_revision,
                                                     .index = last->last_index};
     }
+    /* A backup that the catalog lacks can be of the history that followed a rollback, whatever its
+     * log index (decision 0522). There are few of those, so all are read. */
+    uint64_t recorded_index = larger(full->last_index, last->last_index);
+    if (recorded_index < read->source.skipped_index) {
+        read->source.skipped_index = recorded_index;
+    }
     target->has_nothing = names.full_count == 0;
     /* If the catalog has no full backup either, the target may just be new, and then has an
      * announcement. Otherwise it is another place than the one that the voters used. */

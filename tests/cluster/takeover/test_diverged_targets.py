@@ -8,7 +8,7 @@ import shutil
 
 import pytest
 
-from harness.backup.access import back_up_changes, readable, run
+from harness.backup.access import back_up_changes, hidden, hide, holds, readable, run
 from harness.backup.recover import copy_disk, move, recover
 from harness.backup.remainders import wait_remainder
 from harness.backup.site import Site, unreachable
@@ -20,6 +20,7 @@ from harness.backup.takeover import (
     losses,
     wait_announced,
 )
+from harness.backup.witnesses import wait_witnessed
 from harness.cluster import wait_for
 from harness.erasure.cluster import PATTERN, erase, put
 from harness.failover import promote, replicate
@@ -33,7 +34,8 @@ def site(tmp_path, request):
     made = Site(tmp_path, standbys=getattr(request, "param", 0), claim_timeout="1s")
     request.addfinalizer(made.close)
     for node in made.nodes:
-        node.subjects = [PATTERN]
+        node.subjects, node.administrators = [PATTERN], ["root", "app"]
+    made.cluster.pki.client("root")
     made.lost = made.add_target("lost")
     made.run()
     run(made.cluster, "put person/1/notes gout", "put person/2/notes asthma")
@@ -56,19 +58,18 @@ def erase_person(site):
     erase(site.cluster, "person/2/", "--wait", "0")
 
 
-def diverge(site, before_rollback, after_rollback):
-    """Runs each function in its own history, and stops the cluster."""
+def replace(path, other):
+    shutil.rmtree(path)
+    other.rename(path)
 
-    def replace(path, other):
-        shutil.rmtree(path)
-        other.rename(path)
+
+def diverge(site, before_rollback, after_rollback, marks_end=True):
+    """Runs each function in its own history, and stops the cluster. With marks_end, the later one ends with a write."""
 
     def serve(actions):
         site.first.start()
         wait_for(lambda: site.cluster.can_read(site.first), "the voter to serve")
         actions()
-        back_up_changes(site.cluster)
-        site.first.kill()
 
     assert site.first.stop() == 0
     copies = {
@@ -76,10 +77,15 @@ def diverge(site, before_rollback, after_rollback):
         for path in (site.first.data_dir, site.target, site.lost)
     }
     serve(before_rollback)
+    back_up_changes(site.cluster)
+    site.first.kill()
     lost = shutil.copytree(site.lost, site.path / "lost.kept")
     for path, copy in copies.items():
         replace(path, copy)
     serve(after_rollback)
+    if marks_end:
+        back_up_changes(site.cluster)
+    site.first.kill()
     replace(site.lost, lost)
 
 
@@ -96,15 +102,6 @@ def lists_divergence(rejected):
     return rejected.returncode == 1 and any(DIVERGED_BACKUPS in loss for loss in losses(rejected))
 
 
-def changes_to_merge(site, cluster, target):
-    """Returns what `takeover merge` lists for consent, once the backups at that target are an unread remainder."""
-    assert wait_remainder(cluster, site.old, "lost" if target == site.lost else "far")["remainder"] == "unread"
-    listed = cluster.strongroom(
-        "takeover", "merge", "--from", f"file://{target}", "--recovery-key", site.key, check=False
-    )
-    return listed.stdout + listed.stderr
-
-
 @pytest.mark.parametrize("later_writes", [0, 3 * MANY], ids=["shorter", "longer"])
 def test_a_recovery_from_before_the_fork_lists_it_and_can_keep_the_held_person(site, later_writes):
     """The ends of the backups contradict each other only if the later history is the shorter one."""
@@ -117,7 +114,9 @@ def test_a_recovery_from_before_the_fork_lists_it_and_can_keep_the_held_person(s
     distrusting = recover(site.cluster, site.first, *options, "--distrust", site.old)
     assert accept_losses(distrusting, LATER_BACKUPS, "is distrusted").returncode == 0
     site.cluster.start()
-    assert "place hold on person/2/" in changes_to_merge(site, site.cluster, site.lost)
+    assert wait_remainder(site.cluster, site.old, "lost")["remainder"] == "unread"
+    merge = "takeover", "merge", "--from", f"file://{site.lost}", "--recovery-key", site.key
+    assert "place hold on person/2/" in site.cluster.strongroom(*merge, check=False).stdout
     assert readable(site.cluster) == [1, 2]
 
 
@@ -142,26 +141,79 @@ def test_a_hold_that_only_a_successor_still_has_shows_the_fork(site):
     assert lists_divergence(recover(site.cluster, site.first, [stale], "--takeover-key", site.key))
 
 
-def test_a_restore_of_the_longer_history_leaves_the_erasure_of_the_other_to_a_merge(site):
+def test_a_restore_of_the_longer_history_lists_the_other_and_repeats_its_erasure(site):
     diverge(site, lambda: write(site, MANY), lambda: erase_person(site))
     new, site.url = site.spare(), f"file://{site.lost}"
     assert accept_losses(site.restore_on(new), DIVERGED_BACKUPS).returncode == 0
     new.start()
-    assert "request erasure of person/2/" in changes_to_merge(site, new, site.target)
+    assert readable(new) == [1]
+    assert wait_remainder(new, site.old)["remainder"] == "unread"
+
+
+def hold_and_outgrow(site):
+    """Backs up a hold at a log index that the other history has passed, and then gets ahead of that."""
+    place_hold(site)
+    back_up_changes(site.cluster)
+    write(site, 3 * MANY)
+
+
+@pytest.mark.parametrize("case", ["longer", "no write"])
+def test_a_restore_of_the_undone_history_keeps_the_hold_of_the_other(site, case):
+    """Nothing contradicts the restored backups in these cases, so the other target's rows must be read."""
+    if case == "longer":
+        diverge(site, lambda: write(site, MANY), lambda: hold_and_outgrow(site))
+    else:
+        diverge(
+            site, lambda: write(site, MANY), lambda: (place_hold(site), wait_witnessed(site.cluster)), marks_end=False
+        )
+    new, site.url = site.spare(), f"file://{site.lost}"
+    done = site.restore_on(new)
+    assert done.returncode == 0 or accept_losses(done, LATER_BACKUPS, DIVERGED_BACKUPS).returncode == 0
+    new.start()
+    assert holds(new) == ["person/2/"]
 
 
 @pytest.mark.parametrize("site", [1], indirect=True)
-def test_a_promotion_of_the_longer_history_leaves_the_hold_of_the_other_to_a_merge(site):
+@pytest.mark.parametrize("is_outgrown", [False, True], ids=["shorter", "longer"])
+def test_a_promotion_of_the_undone_history_keeps_the_hold_of_the_other(site, is_outgrown):
     cluster, [standby] = site.cluster, site.cluster.secondary
 
     def write_and_cut_off():
-        write(site, MANY)
-        replicate(cluster)
-        standby.stop()
+        with unreachable(site.target):  # so the standby's catalog has no later backup there
+            write(site, MANY)
+            replicate(cluster)
+            standby.stop()
 
-    diverge(site, write_and_cut_off, lambda: place_hold(site))
+    diverge(site, write_and_cut_off, lambda: hold_and_outgrow(site) if is_outgrown else place_hold(site))
     standby.start()
     wait_for(standby.status, "the standby to start")
-    promote(cluster, "--i-know-they-are-gone", loss=DIVERGED_BACKUPS)
+    promote(cluster, "--i-know-they-are-gone", loss=None if is_outgrown else DIVERGED_BACKUPS)
     cluster.nodes = [standby]
-    assert "place hold on person/2/" in changes_to_merge(site, cluster, site.target)
+    assert holds(cluster) == ["person/2/"]
+
+
+def test_an_erasure_that_a_successor_has_derived_from_keys_is_no_other_history(site):
+    """The successor stamps it just after the request, at a log index that the old backups have passed."""
+    cluster = site.cluster
+    cluster.apply_policy({"erasure.grace_period": "24h"})
+    stale = copy_disk(site)
+    hide(cluster, 2, "--wait 0")
+    write(site, 5)
+    back_up_changes(cluster)
+    assert site.first.stop() == 0
+    folders = [target / name for target in (site.target, site.lost) for name in (site.old, "heartbeats")]
+    copies = [shutil.copytree(folder, site.path / f"copy-{i}") for i, folder in enumerate(folders)]
+    cluster.start()
+    run(cluster, "pending confirm person/2/ --reason checked --yes --wait 0", client="root", check=False)
+    cluster.strongroom("backup", "create")
+    site.first.kill()
+    for folder, copy in zip(folders, copies, strict=True):
+        replace(folder, copy)
+
+    successor = site.restored()
+    assert (readable(successor), hidden(successor)) == ([1], [])
+    successor.strongroom("backup", "create")
+    successor.nodes[0].kill()
+    move(site.first, "recovered")
+    rejected = recover(cluster, site.first, [stale], "--takeover-key", site.key)
+    assert losses(rejected) and not lists_divergence(rejected)
