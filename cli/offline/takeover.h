@@ -46,9 +46,6 @@ struct takeover_parent {
     /* The last revision that the source has. Later backups at a target are a loss. */
     int64_t revision;
     uint64_t index; /* the log index that the source has reached */
-    /* The caller has all control rows up to that index, so earlier backups need not be read. A disk
-     * may not, because its last entries may never have been committed. */
-    bool has_rows;
     /* The history of a disk, against which takeover_list_other_histories checks the backups. It is
      * NULL for a restore, which has none yet. */
     struct sr_store *store;

@@ -165,7 +165,7 @@ static int read_targets(struct survey *survey, struct sr_err *err)
             parent->signing_key.size == SR_SIGNING_BYTES ? parent->signing_key.data : NULL,
         .keyrings = parent->keyrings,
         .keyring_count = parent->keyring_count,
-        .skipped_index = parent->has_rows ? parent->index : 0,
+        /* No backup is skipped, because even an earlier one may be of another history. */
         .reached_index = parent->index,
         .revision = parent->revision,
         .policy = parent->policy != NULL ? parent->policy : &survey->config->policy,

@@ -90,8 +90,8 @@ static uint64_t restored_index(const struct restore *restore)
 }
 
 /* --at selects only the records, so the source's later backups are a source of rows like any other.
- * Returns whether all of their rows were read. */
-static bool read_later_backups(struct restore *restore)
+ */
+static void read_later_backups(struct restore *restore)
 {
     const struct sr_plan *plan = restore->plan;
     struct sr_archive_keyring keyrings[SR_READ_KEYRINGS_MAX];
@@ -111,8 +111,8 @@ static bool read_later_backups(struct restore *restore)
     struct sr_reader_target *target =
         takeover_add_source(&restore->takeover, restore->source.settings, restore->source.keys_url);
     progress_show("reading the users, holds, and erasures at %s", target->settings.url);
-    return sr_takeover_reader_read_source(&restore->takeover.reader, target, &source,
-                                          is_restored ? plan : NULL);
+    sr_takeover_reader_read_source(&restore->takeover.reader, target, &source,
+                                   is_restored ? plan : NULL);
 }
 
 /* Any writer of the target can announce a generation and store subject keys for it, which show
@@ -138,8 +138,8 @@ static void check_successor_keys(struct restore *restore, struct losses *losses)
     }
 }
 
-/* Sets restore->parent. @has_rows is the result of read_later_backups. */
-static void describe_parent(struct restore *restore, bool has_rows)
+/* Sets restore->parent. */
+static void describe_parent(struct restore *restore)
 {
     const struct sr_plan *plan = restore->plan;
     /* If the generation is absent, the cluster has replaced no other. */
@@ -153,8 +153,6 @@ static void describe_parent(struct restore *restore, bool has_rows)
                         ? plan->revision
                         : plan->newest_revision,
         .index = plan->newest->body->index,
-        /* Another target may have the rows that were missed, so its backups must not be skipped. */
-        .has_rows = has_rows && !is_salvaged,
         .keyrings = restore->keyrings,
         .keyring_count = restore->source.key_count,
         .signing_key = {plan->newest->public_key, SR_SIGNING_BYTES},
@@ -377,8 +375,8 @@ int restore_survey(const struct command_context *ctx, struct restore *restore)
     restore->old_policy = (struct sr_policy){0};
     SR_TRY(takeover_read_options(&restore->takeover, ctx, restore->key, &restore->err));
     SR_TRY(restore_check_distrusted_point(&restore->takeover, restore->plan, &restore->err));
-    bool has_rows = read_later_backups(restore);
-    describe_parent(restore, has_rows);
+    read_later_backups(restore);
+    describe_parent(restore);
     list_plan_losses(restore);
     SR_TRY(survey_targets(restore));
     takeover_list_locations(&restore->takeover, &restore->locations);

@@ -87,16 +87,23 @@ static void download_rows(const struct sr_control_source *source, struct sr_targ
     }
 }
 
+/* The rows of a fetch so far. */
+struct collected {
+    struct sr_buf *rows;
+    bool has_omitted; /* an archive could not be read, whether or not that matters to the caller */
+};
+
 /* Moves the rows of @archive to @out, and returns whether those are all. Keeps the first failure
  * that matters in @failure. */
 static bool take_rows(const struct sr_control_source *source, struct archive_rows *archive,
-                      struct sr_buf *out, struct sr_err *failure)
+                      struct collected *out, struct sr_err *failure)
 {
     if (archive->rows.size > 0) {
-        sr_buf_reserve_wiping(out, archive->rows.size); /* they have password hashes */
-        sr_buf_append(out, archive->rows.data, archive->rows.size);
+        sr_buf_reserve_wiping(out->rows, archive->rows.size); /* they have password hashes */
+        sr_buf_append(out->rows, archive->rows.data, archive->rows.size);
     }
     sr_buf_wipe(&archive->rows);
+    out->has_omitted |= archive->failure.status != SR_OK;
     /* The caller's own state has reached that index, so an earlier backup is read only in case it
      * is of another history. Its failure is no loss. */
     if (archive->manifest->body->index > source->reached_index && failure->status == SR_OK) {
@@ -107,7 +114,7 @@ static bool take_rows(const struct sr_control_source *source, struct archive_row
 
 /* Returns whether the caller now has the rows of the archive. @failure is as for take_rows. */
 static bool read_archive(const struct sr_control_source *source, const struct sr_manifest *manifest,
-                         struct sr_buf *out, struct sr_err *failure)
+                         struct collected *out, struct sr_err *failure)
 {
     struct archive_rows archive = {.manifest = manifest};
     if (needs_download(source, manifest)) {
@@ -165,7 +172,7 @@ static struct archive_rows *next_download(struct batch *batch, const struct sr_p
  * a full backup has all rows. Incremental backups after a gap are of no use for records, but their
  * rows are. */
 static void read_incrementals(const struct sr_control_source *source, const struct sr_plan *plan,
-                              uint64_t until, struct sr_buf *out, struct sr_err *failure)
+                              uint64_t until, struct collected *out, struct sr_err *failure)
 {
     /* Consolidated backups overlap, so the failure of one counts only if the next does not cover
      * it. */
@@ -201,7 +208,7 @@ static void read_incrementals(const struct sr_control_source *source, const stru
 /* The incremental backups before a cluster's first full one continue those of its predecessor, and
  * together have all rows that the cluster has changed. */
 static void read_before_first_full(const struct sr_control_source *source,
-                                   const struct sr_manifest *full, struct sr_buf *out,
+                                   const struct sr_manifest *full, struct collected *out,
                                    struct sr_err *failure)
 {
     struct sr_plan_exclusion excluded = {.kind = SR_ARCHIVE_FULL, .sequence = full->body->sequence};
@@ -224,7 +231,7 @@ static void read_before_first_full(const struct sr_control_source *source,
  * backward, because the newest readable one leaves the fewest of those to read. It does not clear
  * @failure, since the last changes before the base may be in no other backup. */
 static void read_before_base(const struct sr_control_source *source, const struct sr_plan *plan,
-                             struct sr_buf *out, struct sr_err *failure)
+                             struct collected *out, struct sr_err *failure)
 {
     if (plan->full_count == 1) {
         read_before_first_full(source, plan->full[0], out, failure);
@@ -250,18 +257,13 @@ static void read_before_base(const struct sr_control_source *source, const struc
     }
 }
 
-static void read_plan(struct sr_control_source source, const struct sr_plan *plan,
-                      struct sr_buf *out, struct sr_err *failure)
+static void read_plan(const struct sr_control_source *source, const struct sr_plan *plan,
+                      struct collected *out, struct sr_err *failure)
 {
-    const Strongroom__Manifest *newest = plan->newest->body;
-    if (source.skipped_ms != 0 &&
-        (newest->index > source.skipped_index || newest->started_ms > source.skipped_ms)) {
-        source.skipped_index = 0;
+    if (!read_archive(source, sr_plan_base(plan), out, failure)) {
+        read_before_base(source, plan, out, failure);
     }
-    if (!read_archive(&source, sr_plan_base(plan), out, failure)) {
-        read_before_base(&source, plan, out, failure);
-    }
-    read_incrementals(&source, plan, UINT64_MAX, out, failure);
+    read_incrementals(source, plan, UINT64_MAX, out, failure);
 }
 
 /* Returns what the names at the target show of the cluster, whose backups may be unusable, or NULL
@@ -345,7 +347,6 @@ void sr_fetched_backups_of(const struct sr_plan *plan, struct sr_fetched_backups
     describe_names(plan, plan->cluster_id, ret);
     ret->index = plan->newest->body->index;
     ret->term = plan->newest->body->term;
-    ret->started_ms = plan->newest->body->started_ms;
     ret->revision = plan->newest->body->until_revision;
     const Strongroom__Manifest *newest = plan->newest->body;
     ret->missing_count = 0;
@@ -421,8 +422,9 @@ int sr_control_fetch(const struct sr_control_source *source, struct sr_buf *out,
         sr_plan_free(plan);
         status = sr_plan_create_parallel(source->targets, &options, &plan, &(struct sr_err){0});
     }
+    struct collected collected = {.rows = out};
     if (status == SR_OK && is_trusted(source, plan)) {
-        read_plan(*source, plan, out, &failure);
+        read_plan(source, plan, &collected, &failure);
     } else if (status == SR_OK) {
         (void)sr_err_set(&failure, SR_REJECTED,
                          "nothing shows that their signer %s belongs to this store",
@@ -448,6 +450,8 @@ int sr_control_fetch(const struct sr_control_source *source, struct sr_buf *out,
      * that they follow from the survey. */
     if (is_trusted(source, plan)) {
         sr_fetched_backups_of(plan, ret);
+        ret->has_all_rows = source->skipped_index == 0 && source->known.index == 0 &&
+                            failure.status == SR_OK && !collected.has_omitted;
     }
     return SR_OK;
 }

@@ -44,11 +44,6 @@ struct sr_control_source {
     size_t keyring_count;
     /* Backups up to this log index are not read, because the caller has their rows. */
     uint64_t skipped_index;
-    /* Optional. The caller's rows come from another target, whose newest backup started at this
-     * time, in ms since 1970. If this one has a later backup, by that or by the index, none is
-     * skipped: it may have the history that followed a rollback, which reuses log indexes (decision
-     * 0522). */
-    uint64_t skipped_ms;
     /* Optional: one of those backups. Not even the manifests before it are read. */
     struct sr_plan_known known;
     /* Those up to this one are read if possible. The caller has reached that index, but perhaps in
@@ -85,8 +80,8 @@ struct sr_fetched_backups {
     size_t digest_count;
     /* The log index of the latest state in them. A second fetch passes it as skipped_index. */
     uint64_t index;
-    uint64_t term;       /* of that log entry */
-    uint64_t started_ms; /* of the backup with that state, since 1970 */
+    uint64_t term;     /* of that log entry */
+    bool has_all_rows; /* the fetch has returned even those that the caller had */
     /* The caller looks up this revision and its commit time in its own history, to determine
      * whether it also has the records. Another history can reuse the revision alone. */
     int64_t revision;                           /* likewise */

@@ -94,7 +94,6 @@ static void add_first_items(struct sr_takeover_reader *reader, struct sr_reader_
             add_item_of(reader, target, parent->generation.cluster_id, NULL);
         item->is_of_parent = true;
         item->read.source.skipped_index = parent->skipped_index;
-        item->read.source.skipped_ms = reader->source_started_ms;
         item->read.source.reached_index = parent->reached_index;
     }
 }
@@ -249,7 +248,7 @@ static bool follow_policy(struct sr_takeover_reader *reader)
     return true;
 }
 
-bool sr_takeover_reader_read_source(struct sr_takeover_reader *reader,
+void sr_takeover_reader_read_source(struct sr_takeover_reader *reader,
                                     struct sr_reader_target *target,
                                     const struct sr_control_source *source,
                                     const struct sr_plan *plan)
@@ -265,10 +264,35 @@ bool sr_takeover_reader_read_source(struct sr_takeover_reader *reader,
         sr_fetched_backups_of(plan, &read->fetched);
     }
     sr_cluster_read_run(read);
-    reader->source_started_ms = read->fetched.started_ms;
     sr_reader_note_policy(item);
     take_rows(reader, item, &reader->rows);
-    return !read->is_distrusted && read->failure.status == SR_OK;
+}
+
+/* The source's rows up to the restored point were left to the restore itself, which gets them only
+ * after the operator's consent. If another target has backups of the parent too, they are needed
+ * now, for the comparison. */
+static void complete_source_rows(struct sr_takeover_reader *reader)
+{
+    struct sr_reader_item *source = NULL;
+    bool has_other = false;
+    for (struct sr_reader_item *item = reader->items; item != NULL; item = item->next) {
+        if (item->is_of_parent && item->target->is_source) {
+            source = item;
+        } else {
+            has_other |= item->is_of_parent && item->rows.size > 0;
+        }
+    }
+    if (source == NULL || !has_other || source->read.is_distrusted) {
+        return;
+    }
+    struct sr_control_source all = source->read.source;
+    struct sr_fetched_backups fetched = {0};
+    all.skipped_index = 0;
+    /* A failure only leaves less to compare. The restore reports what it cannot read. */
+    (void)sr_control_fetch(&all, &source->rows, &fetched, &(struct sr_err){0});
+    sr_control_merge(&source->rows);
+    source->read.fetched.has_all_rows =
+        fetched.has_all_rows && fetched.index >= source->read.fetched.index;
 }
 
 /* Building the state can take hours, and needs only the merged rows. */
@@ -290,6 +314,7 @@ void sr_takeover_reader_run(struct sr_takeover_reader *reader,
     while (run_round(reader) || follow_policy(reader)) {
     }
     reader->hooks = NULL;
+    complete_source_rows(reader);
     sr_reader_compare_ends(reader);
     sr_reader_compare_rows(reader);
     drop_item_rows(reader);
@@ -317,7 +342,6 @@ static int read_item_again(struct sr_takeover_reader *reader, struct sr_reader_i
     if (before.index > read->source.skipped_index) {
         read->source.skipped_index = before.index;
     }
-    read->source.skipped_ms = 0;
     read->is_known = false;
     read->stops_at_failure = true;
     sr_cluster_read_run(read);

@@ -188,7 +188,6 @@ struct sr_takeover_reader {
     struct sr_reader_parent parent;
     const struct sr_reader_hooks *hooks;  /* during the run */
     struct sr_control_stamp policy_stamp; /* of the latest policy that was found */
-    uint64_t source_started_ms; /* of the newest backup at the source of a restore, or 0 */
     bool has_moved_too_often;
     struct sr_later_cluster *clusters;
     size_t cluster_count;
@@ -200,8 +199,8 @@ struct sr_reader_target *sr_takeover_reader_add_target(struct sr_takeover_reader
                                                        const struct sr_target_config *settings);
 /* Before the run of a restore: reads the parent's backups at @target, its source, over the
  * connections of @source, which must outlive the reader. With @plan, the restore itself reads all
- * of those rows, and they are only recorded as read. Returns false if some were not read. */
-bool sr_takeover_reader_read_source(struct sr_takeover_reader *reader,
+ * of those rows, and they are only recorded as read. */
+void sr_takeover_reader_read_source(struct sr_takeover_reader *reader,
                                     struct sr_reader_target *target,
                                     const struct sr_control_source *source,
                                     const struct sr_plan *plan);

@@ -118,15 +118,18 @@ static void history_close(struct history *history)
 static bool has_passed(const struct history *history, struct sr_control_stamp stamp)
 {
     const struct sr_cluster_read *read = &history->item->read;
-    /* Up to reached_index, archives may have been skipped, or have failed without an error. */
-    if (stamp.cluster_id == read->source.cluster_id) {
-        return stamp.index > read->source.reached_index && stamp.index <= read->fetched.index;
+    /* Until a cluster's first full backup, the target has only the rows that it has changed. */
+    if (read->fetched.known.last_full == 0) {
+        return false;
     }
-    /* A successor does not record how much it has inherited, so its holds stand in for that. Until
-     * its first full backup, the target has only the rows that it has changed. */
+    if (stamp.cluster_id == read->source.cluster_id) {
+        /* Up to reached_index, archives may have been skipped, or have failed without an error. */
+        uint64_t after = read->fetched.has_all_rows ? 0 : read->source.reached_index;
+        return stamp.index > after && stamp.index <= read->fetched.index;
+    }
+    /* A successor does not record how much it has inherited, so its holds stand in for that. */
     const struct sr_control_stamp *hold = last_hold_of(history, stamp.cluster_id);
-    return !history->item->is_of_parent && read->fetched.known.last_full != 0 && hold != NULL &&
-           hold->index > stamp.index;
+    return !history->item->is_of_parent && hold != NULL && hold->index > stamp.index;
 }
 
 /* @is_inherited: either side has the row from an earlier cluster. */

@@ -158,8 +158,8 @@ def hold_and_outgrow(site):
 
 
 @pytest.mark.parametrize("case", ["longer", "no write"])
-def test_a_restore_of_the_undone_history_keeps_the_hold_of_the_other(site, case):
-    """Nothing contradicts the restored backups in these cases, so the other target's rows must be read."""
+def test_a_restore_of_the_undone_history_lists_the_other_and_keeps_its_hold(site, case):
+    """The ends of the backups do not contradict each other in these cases, so only the rows show the fork."""
     if case == "longer":
         diverge(site, lambda: write(site, MANY), lambda: hold_and_outgrow(site))
     else:
@@ -167,10 +167,26 @@ def test_a_restore_of_the_undone_history_keeps_the_hold_of_the_other(site, case)
             site, lambda: write(site, MANY), lambda: (place_hold(site), wait_witnessed(site.cluster)), marks_end=False
         )
     new, site.url = site.spare(), f"file://{site.lost}"
-    done = site.restore_on(new)
-    assert done.returncode == 0 or accept_losses(done, LATER_BACKUPS, DIVERGED_BACKUPS).returncode == 0
+    rejected = site.restore_on(new)
+    assert lists_divergence(rejected) and accept_losses(rejected, LATER_BACKUPS, DIVERGED_BACKUPS).returncode == 0
     new.start()
     assert holds(new) == ["person/2/"]
+
+
+def test_a_restore_compares_the_rows_from_before_its_full_backup(site):
+    """The other history's erasure has a lower log index than that backup, and the hold follows the restored point."""
+
+    def back_up_and_hold():
+        write(site, MANY)
+        site.cluster.strongroom("backup", "create")
+        write(site, 1)
+        site.point = site.cluster.revision()
+        back_up_changes(site.cluster)
+        place_hold(site)
+
+    diverge(site, back_up_and_hold, lambda: (erase_person(site), write(site, 3 * MANY)))
+    site.url = f"file://{site.lost}"
+    assert lists_divergence(site.restore_on(site.spare(), "--at", str(site.point)))
 
 
 @pytest.mark.parametrize("site", [1], indirect=True)
